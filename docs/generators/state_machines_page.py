@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 
-from portkey_migrate.commands.report.diagram import state_diagram
+from portkey_migrate.commands.report.graph import state_diagram
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Lifecycle
 from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps

@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 
-from portkey_migrate.apps.platform import platforms
-from portkey_migrate.apps.platform.product import INGRESS_CONTROLLERS
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.core.model.versions import DATE, VERSIONS
+from portkey_migrate.inspection.platform.product import INGRESS_CONTROLLERS
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.recipes import all_at_once

@@ -13,7 +13,6 @@ from http import HTTPStatus
 from typing import ClassVar, NamedTuple
 
 from portkey_migrate.apps import fence_policy
-from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.fence_policy import BINDING, POLICY, SELECTED_NAMESPACES, neighbours
 from portkey_migrate.apps.objects.temporary import LABEL
 from portkey_migrate.core.checks import check
@@ -43,6 +42,7 @@ from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import has_prefix
 from portkey_migrate.systems.kube import kube_of
 
 _POD_LIMIT = "spec.hard.pods"

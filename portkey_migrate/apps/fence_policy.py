@@ -12,13 +12,13 @@ from dataclasses import replace
 from itertools import product
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import CLOSED_FENCE, MADE_BY, OPEN_FENCE, fence_label, fence_policy_name, own_name
-from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICA_LABEL, WORKLOADS, is_owned, pod_labels
+from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, TEMPLATES, WORKLOADS, is_owned, pod_labels
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Fields, Member, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.systems.kube import kube_of
 
 # ---- the admission policy ----
@@ -124,9 +124,6 @@ def _literal(text: str | Sequence[str]) -> str:
 
 
 # ---- the neighbours ----
-
-#: The kinds that are searched, each with the path of its Pod template.
-TEMPLATES = {kind: WORKLOADS[kind].template for kind in BUILT_IN}
 
 
 class Neighbour(NamedTuple):

@@ -1,4 +1,4 @@
-"""What checks and steps can ask about the migration as a whole. The engine answers from the journal (`moves/engine/subjects.py`)."""
+"""What checks and steps can ask about the migration as a whole. The engine answers from the journal (`moves/subjects/subjects.py`)."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ class Migration(ABC):
         return None
 
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
-        """The other apps whose moves need an object, or the step of that name on it (`moves/engine/shared_steps.py`)."""
+        """The other apps whose moves need an object, or the step of that name on it (`moves/subjects/shared_steps.py`)."""
         return ()
 
     def as_script(self, name: str, command: str) -> str:

@@ -89,7 +89,7 @@ class Sharing(Enum):
 
     NONE = auto()
     IN_TURNS = auto()  # each of several apps makes and undoes a change of its own
-    WITH_APPS = auto()  # several apps need the same change: the first one makes it, the last one undoes it (`moves/engine/shared_steps.py`)
+    WITH_APPS = auto()  # several apps need the same change: the first one makes it, the last one undoes it (`moves/subjects/shared_steps.py`)
     WITH_CONTROLLERS = auto()  # controllers set its fields too, so the step and its undo replace whatever value they find
     WITH_APPS_AND_CONTROLLERS = auto()
 

@@ -8,11 +8,8 @@ from datetime import UTC, datetime, timedelta
 from functools import wraps
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import annotations_of
-from portkey_migrate.apps.gitops.flux.objects import RELEASE, deployer_of
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.platform.provided import task_for_class
-from portkey_migrate.apps.storage.volsync import (
+from portkey_migrate.apps.gitops.flux.objects import RELEASE
+from portkey_migrate.apps.volsync import (
     SECRET_FIELD,
     is_deployed_by_flux,
     is_idle,
@@ -20,11 +17,9 @@ from portkey_migrate.apps.storage.volsync import (
     mover_of,
     replication_sources,
     saved_snapshot,
-    scheduled_runs,
     secret_on_target,
     uses_restic,
 )
-from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
@@ -37,6 +32,12 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
+from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.platform.provided import task_for_class
+from portkey_migrate.inspection.storage.schedules import scheduled_runs
+from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 KEEPS = 3

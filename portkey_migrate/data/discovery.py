@@ -6,14 +6,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.objects import CLAIM, Object
-from portkey_migrate.apps.assignment.reading import refuse
-from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, data_folders, folders_left_behind, only_node
-from portkey_migrate.apps.storage.helper_pods import is_for_one_pod
-from portkey_migrate.apps.storage.nfs import is_smb, overlap, share_of, shares_of_pod
-from portkey_migrate.apps.storage.volsync import replication_sources, secret_of
-from portkey_migrate.apps.storage.ways import HOST_PATH, NFS, SMB, Ways, rbd_image_of, storage_of, way_without_copy
+from portkey_migrate.apps.pods.helper_pods import is_for_one_pod
+from portkey_migrate.apps.volsync import replication_sources, secret_of
 from portkey_migrate.apps.workloads.members import Workload, claims_of, replicated_claims
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import WORKLOADS
@@ -27,6 +21,12 @@ from portkey_migrate.data.disks.discovery import with_disks
 from portkey_migrate.data.volumes.checks import name_problem
 from portkey_migrate.data.volumes.node_folders import read_node_folders
 from portkey_migrate.data.volumes.separate_copies import Separation
+from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object
+from portkey_migrate.inspection.assignment.reading import refuse
+from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS, data_folders, folders_left_behind, only_node
+from portkey_migrate.inspection.storage.nfs import is_smb, overlap, share_of, shares_of_pod
+from portkey_migrate.inspection.storage.ways import HOST_PATH, NFS, SMB, Ways, rbd_image_of, storage_of, way_without_copy
 
 # ---- where the Pods of K3s keep data ----
 

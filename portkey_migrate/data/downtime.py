@@ -8,8 +8,7 @@ from datetime import datetime
 from typing import Any
 
 from portkey_migrate.apps.after_start.workloads import waits_for_a_person
-from portkey_migrate.apps.storage.attachments import attached_nodes, nodes_of_start
-from portkey_migrate.apps.storage.postgres import seconds_to_shut_down
+from portkey_migrate.apps.pods.attachments import attached_nodes, nodes_of_start
 from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.apps.workloads.slow_ends import certain_delays, grace_period, has_stop_hook
@@ -25,6 +24,7 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import as_in_a_plan, count, duration
 from portkey_migrate.data.copy.copies import TIMED, Pass, copies_of
+from portkey_migrate.inspection.storage.postgres import seconds_to_shut_down
 
 # ---- the estimate ----
 

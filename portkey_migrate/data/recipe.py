@@ -6,7 +6,7 @@ that only one cluster writes. A volume that is copied or exported (`inventory.co
 
 from __future__ import annotations
 
-from portkey_migrate.apps.storage.folder_mounts import change_of_definition
+from portkey_migrate.apps.pods.folder_mounts import change_of_definition
 from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo
 from portkey_migrate.core.model import AppInventory, Side

@@ -10,10 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.fence import close_fence
-from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
-from portkey_migrate.apps.nodes.waiting import before_the_drain
-from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
-from portkey_migrate.apps.storage.volsync import mover_of
+from portkey_migrate.apps.volsync import mover_of
 from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.apps.workloads.slow_ends import with_known_end
 from portkey_migrate.core.checks import WITH_DATA, check
@@ -26,6 +23,9 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.volumes.folder_users import pods_in_folders
+from portkey_migrate.inspection.nodes.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
+from portkey_migrate.inspection.nodes.waiting import before_the_drain
+from portkey_migrate.inspection.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.systems.ceph import ceph_of
 
 _RENEWAL = 45.0  # seconds; a node renews its Lease every 10 s, and a Pod has 30 s to end

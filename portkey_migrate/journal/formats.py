@@ -28,7 +28,7 @@ def _convert_format_1(db: sqlite3.Connection) -> None:
 
 
 def _add_rollback_recipes(db: sqlite3.Connection) -> None:
-    """The table is filled by `moves/rollback/stored_recipes.py`, which needs the plan."""
+    """The table is filled by `moves/recorded/stored_recipes.py`, which needs the plan."""
     db.execute(
         "CREATE TABLE rollback_recipes (transition INTEGER NOT NULL, recipe TEXT NOT NULL, PRIMARY KEY (transition),"
         " CONSTRAINT recipe_is_json CHECK (recipe IS NULL OR json_valid(recipe)),"

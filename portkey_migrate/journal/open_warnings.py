@@ -13,7 +13,7 @@ class OpenWarning(NamedTuple):
     subject: str  # "": it is about the whole migration
     topic: str  # the id of a check, or the topic of a note
     text: str
-    seen_by: tuple[str, ...] = ()  # see `moves/engine/repeated_warnings.py`
+    seen_by: tuple[str, ...] = ()  # see `moves/control/repeated_warnings.py`
 
     def stored(self) -> str:
         return json.dumps(self._asdict())

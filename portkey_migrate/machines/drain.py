@@ -5,15 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.assignment.pods import apps_of_pod, interrupted_apps
-from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
-from portkey_migrate.apps.images import digests_of
-from portkey_migrate.apps.network.routes import ROUTE_KINDS
-from portkey_migrate.apps.nodes.placement import device_of, is_selected, place, places_of
-from portkey_migrate.apps.nodes.waiting import unaccepted_waits
-from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, show_replicas
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, is_of_longhorn, name_of
@@ -38,6 +29,15 @@ from portkey_migrate.core.model.results import (
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.steps import OnRollback, Retry
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.pods import apps_of_pod, interrupted_apps
+from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS
+from portkey_migrate.inspection.nodes.placement import device_of, is_selected, place, places_of
+from portkey_migrate.inspection.nodes.waiting import unaccepted_waits
+from portkey_migrate.inspection.storage.longhorn import ALLOW_THE_DRAIN, show_replicas
+from portkey_migrate.inspection.workloads.images import digests_of
 from portkey_migrate.machines.longhorn_drain import apps_with_shares_on, refusal_of_settings
 from portkey_migrate.machines.nodes import NodeStep
 from portkey_migrate.systems.kube.clients import KUBECTL

@@ -5,11 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Sequence
 
-from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object, read_cluster
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines
-from portkey_migrate.apps.storage import longhorn_settings as names
-from portkey_migrate.apps.storage.longhorn import healthy_machines, replicas_of
+from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import controller_of
 from portkey_migrate.core.groups import grouped
@@ -18,6 +14,10 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, read_cluster
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.storage import longhorn_settings as names
+from portkey_migrate.inspection.storage.longhorn import healthy_machines, replicas_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 

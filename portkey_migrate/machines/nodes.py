@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from portkey_migrate.apps.nodes.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
-from portkey_migrate.apps.nodes.on_talos import kept_labels, kept_taints
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, NodeInventory, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.inspection.nodes.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
+from portkey_migrate.inspection.nodes.on_talos import kept_labels, kept_taints
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"

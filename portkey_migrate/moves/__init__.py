@@ -1,1 +1,1 @@
-"""Moves apps, nodes, tasks and phases: `state_machines/` says which transitions are legal, `recipes/` what they do, and `engine/` runs them."""
+"""Moves apps, nodes, tasks and phases: `state_machines/` has the legal transitions, `recipes/` their steps, and `engine/` runs them."""

@@ -5,11 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from portkey_migrate.apps.assignment.assignment import Assignment, assign
-from portkey_migrate.apps.assignment.objects import ClusterObjects, read_cluster, unmarked
-from portkey_migrate.apps.assignment.reading import read_assignment, refuse
 from portkey_migrate.apps.fence_policy import with_fences
-from portkey_migrate.apps.network.route_addresses import current_address, object_if_served
 from portkey_migrate.apps.workloads.members import Workload, members_of, read_workloads
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import own_name, relay_name
@@ -23,6 +19,10 @@ from portkey_migrate.core.model.inventory import BY_POLICY, NO_FENCE, Adoption
 from portkey_migrate.core.model.relays import BY_RELAYS, Relay
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import Assignment, assign
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, read_cluster, unmarked
+from portkey_migrate.inspection.assignment.reading import read_assignment, refuse
+from portkey_migrate.inspection.network.route_addresses import current_address, object_if_served
 from portkey_migrate.traffic.relays.discovery import read_relays, service_selects
 from portkey_migrate.traffic.routes import read_hosts
 

@@ -8,8 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.images import digest
 from portkey_migrate.apps.objects.carrying import CarrySetting
 from portkey_migrate.apps.objects.changes import scaled
 from portkey_migrate.apps.objects.state import IMAGE, NEEDS_NO_START, SETTINGS, STATES, AppOnCluster
@@ -21,6 +19,8 @@ from portkey_migrate.core.model import CLUSTERS, matches
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.workloads.images import digest
 from portkey_migrate.journal.to_undo import in_effect
 from portkey_migrate.systems.kube import kube_of
 

@@ -10,14 +10,10 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.reading import read_assignment, refuse, require_all_kinds
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.local_time.copies import with_time_zone
-from portkey_migrate.apps.network.route_addresses import controller_address
-from portkey_migrate.apps.nodes.machine_data import HOST_PATHS
 from portkey_migrate.apps.objects.arrival import with_arrival
 from portkey_migrate.apps.objects.health import healthy_objects
-from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.k3s_charts import helm_commands
 from portkey_migrate.apps.secrets.discovery import generated_secrets, required_secrets
 from portkey_migrate.apps.workloads.members import Workload, claims_of, members_of, read_workloads, with_operators
@@ -29,6 +25,10 @@ from portkey_migrate.core.model import App, AppInventory, Database, Plan
 from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.data.discovery import read_data
+from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.inspection.assignment.reading import read_assignment, refuse, require_all_kinds
+from portkey_migrate.inspection.network.route_addresses import controller_address
+from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS
 from portkey_migrate.traffic.addresses.pools import read_open_ports
 from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
 from portkey_migrate.traffic.network_needs import read_network_needs

@@ -12,8 +12,6 @@ from typing import Any, ClassVar, Final, Generic, Never, TypeVar
 from portkey_migrate.apps.fence_policy import with_fences
 from portkey_migrate.apps.gitops import takeover
 from portkey_migrate.apps.gitops.argocd import copies as argocd_copies
-from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of, own_taints
-from portkey_migrate.apps.objects.object_rules import USUAL_KINDS
 from portkey_migrate.apps.platform import seed
 from portkey_migrate.apps.platform.charts import passwords
 from portkey_migrate.core import checks
@@ -49,12 +47,14 @@ from portkey_migrate.core.model.ways import COPY, REBIND
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.relocation.discovery import read_relocation
 from portkey_migrate.data.volumes import storage_test
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of, own_taints
+from portkey_migrate.inspection.objects.object_rules import USUAL_KINDS
 from portkey_migrate.machines.talos.discovery import survey
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.by_hand import read_adopted, refuse_if_moved_or_gone
 from portkey_migrate.moves.finish.discovery import changes_at_the_end, temporary_objects
-from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE
 from portkey_migrate.moves.inventory import read_inventory
+from portkey_migrate.moves.recipes.leftovers import EMPTY_NAMESPACE
 from portkey_migrate.moves.state_machines.app import ADOPTED, ALL_AT_ONCE, ONE_BY_ONE
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 from portkey_migrate.moves.state_machines.node import CONVERTED, NEW, STOPPED

@@ -19,9 +19,9 @@ from portkey_migrate.machines.k3s.reboots import PAUSE_REBOOTS_TASK
 from portkey_migrate.machines.proxmox.snapshots import VM_SNAPSHOTS_TASK
 from portkey_migrate.machines.recipes import CONVERT, CONVERT_STOPPED, CREATE
 from portkey_migrate.machines.talos.steps import BOOTSTRAP_TASK
-from portkey_migrate.moves.finish.recipe import FINISH_TASK
 from portkey_migrate.moves.recipes.adopted import ADOPTION
 from portkey_migrate.moves.recipes.all_at_once import ALL_AT_ONCE_TASKS, at_once
+from portkey_migrate.moves.recipes.finish import FINISH_TASK
 from portkey_migrate.moves.recipes.own_tasks import OWN_TASKS
 from portkey_migrate.moves.recipes.stateless import STATELESS
 from portkey_migrate.moves.recipes.stop_and_start import STOPPING_METHODS

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from types import ModuleType
 
-from portkey_migrate.apps import fence, images
+from portkey_migrate.apps import fence, volsync
 from portkey_migrate.apps.after_start import check as after_start
+from portkey_migrate.apps.copies import copying
 from portkey_migrate.apps.earlier_releases import give_to_helm
 from portkey_migrate.apps.gitops import takeover
 from portkey_migrate.apps.gitops.argocd import checks as argocd_checks
@@ -19,18 +20,19 @@ from portkey_migrate.apps.gitops.flux import root as flux_root
 from portkey_migrate.apps.gitops.flux import steps as flux_steps
 from portkey_migrate.apps.local_time import check as local_time_check
 from portkey_migrate.apps.local_time import copies as local_time_copies
-from portkey_migrate.apps.objects import carrying, changes, copying, health, namespace, ownership, state, temporary
-from portkey_migrate.apps.platform import carried, custom_dns, identity, later_settings, sealing_keys, seed, temporary_values
+from portkey_migrate.apps.objects import carrying, changes, health, namespace, ownership, state, temporary
+from portkey_migrate.apps.platform import carried, custom_dns, identity, later_settings, seed, temporary_values
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.platform.charts import check as charts_check
 from portkey_migrate.apps.platform.charts import passwords
 from portkey_migrate.apps.secrets import checks as secrets_checks
+from portkey_migrate.apps.secrets import sealing_keys
 from portkey_migrate.apps.secrets import steps as secrets_steps
-from portkey_migrate.apps.storage import volsync
 from portkey_migrate.apps.workloads import (
     admission,
     cron_jobs,
     host_paths,
+    images,
     kernel,
     local_starts,
     newer_builds,
@@ -74,11 +76,10 @@ from portkey_migrate.machines.talos import disks as talos_disks
 from portkey_migrate.machines.talos import installation as talos_installation
 from portkey_migrate.machines.talos import options as talos_options
 from portkey_migrate.machines.talos import steps as talos_steps
+from portkey_migrate.moves.checks import mixed_machines, permissions, prerequisites, whole_plan
+from portkey_migrate.moves.checks import rollback as rollback_checks
 from portkey_migrate.moves.evening import dry_runs, image_sources, pulls
-from portkey_migrate.moves.finish import leftovers
-from portkey_migrate.moves.readiness import mixed_machines, permissions, prerequisites, whole_plan
-from portkey_migrate.moves.recipes import adopted
-from portkey_migrate.moves.rollback import checks as rollback_checks
+from portkey_migrate.moves.recipes import adopted, leftovers
 from portkey_migrate.moves.trial import exports as trial_exports
 from portkey_migrate.moves.trial import steps as trial_steps
 from portkey_migrate.moves.trial import volumes as trial_volumes

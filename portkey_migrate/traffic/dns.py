@@ -12,9 +12,6 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from portkey_migrate.apps.network.route_addresses import controller_service, current_address, published_addresses
-from portkey_migrate.apps.network.routes import ANY_HOST
-from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -29,6 +26,9 @@ from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, MOVE_ING
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.network.route_addresses import controller_service, current_address, published_addresses
+from portkey_migrate.inspection.network.routes import ANY_HOST
+from portkey_migrate.inspection.platform.product import chosen_name
 from portkey_migrate.traffic.addresses.ingress_services import moving_services, released_addresses
 from portkey_migrate.traffic.addresses.kept import ending_addresses
 from portkey_migrate.traffic.addresses.pools import external_ips

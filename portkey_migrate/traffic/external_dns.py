@@ -6,9 +6,6 @@ from collections.abc import Mapping
 from itertools import pairwise
 from typing import Any
 
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
-from portkey_migrate.apps.workloads.live_entries import live_entries
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -20,6 +17,9 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
+from portkey_migrate.inspection.workloads.live_entries import live_entries
 from portkey_migrate.systems.kube.secret import is_masked
 
 EXCLUDE = annotation_path("external-dns.alpha.kubernetes.io/exclude")

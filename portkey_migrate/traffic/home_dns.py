@@ -6,15 +6,9 @@ import re
 from collections.abc import Collection, Iterator
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.nodes.k3s_servers import machine_of
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.apps.platform.installed import commands_for_talos
-from portkey_migrate.apps.storage.nfs import file_servers
-from portkey_migrate.apps.workloads.essential_programs import serves_dns_at_its_node
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
@@ -25,6 +19,12 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, sk
 from portkey_migrate.core.model.tasks import Words
 from portkey_migrate.core.ports import HomeNetwork
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.nodes.k3s_servers import machine_of
+from portkey_migrate.inspection.storage.nfs import file_servers
+from portkey_migrate.inspection.workloads.essential_programs import serves_dns_at_its_node
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.proxmox import proxmox_of

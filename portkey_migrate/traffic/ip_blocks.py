@@ -9,15 +9,7 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.connections import INGRESS_CONTROLLER, Connections
-from portkey_migrate.apps.network.enforcement import MATCH_MODE, Enforcement, enforcement_on_k3s, enforcement_on_talos
-from portkey_migrate.apps.network.network_policies import EGRESS, INGRESS, PEERS, Connection, End, Manifest, Port, Rule, peers, rules_for, rules_in
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, address_of
-from portkey_migrate.apps.nodes.talos_nodes import talos_runs
-from portkey_migrate.apps.objects.patch_commands import patch_command
+from portkey_migrate.apps.patch_commands import patch_command
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -28,6 +20,26 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.connections import INGRESS_CONTROLLER, Connections
+from portkey_migrate.inspection.network.enforcement import MATCH_MODE, Enforcement, enforcement_on_k3s, enforcement_on_talos
+from portkey_migrate.inspection.network.network_policies import (
+    EGRESS,
+    INGRESS,
+    PEERS,
+    Connection,
+    End,
+    Manifest,
+    Port,
+    Rule,
+    peers,
+    rules_for,
+    rules_in,
+)
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, address_of
+from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 
 _ALL_PODS: Manifest = {"namespaceSelector": {}}
 _DEFAULT_PODS = {"source": "10.42.0.0/16", "target": "10.244.0.0/16"}

@@ -6,9 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.network.routes import rules_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps
 from portkey_migrate.core.findings import accepts, report
@@ -21,6 +18,9 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.ports import DnsReply, HomeNetwork
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.network.routes import rules_of
 
 NO_ADDRESS = "check the DNS server of this computer, and its record for that name"
 _PORT = 53

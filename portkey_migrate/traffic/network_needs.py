@@ -6,13 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
 from typing import Any, cast
 
-from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.objects import annotations_of
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.cluster_networks import FIXED_PLACES, services_of
-from portkey_migrate.apps.network.network_policies import peers
-from portkey_migrate.apps.objects.cluster_ips import is_free_on_talos
-from portkey_migrate.apps.workloads.single_programs import is_only_a_client
+from portkey_migrate.apps.copies.cluster_ips import is_free_on_talos
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.named_addresses import networks_in
@@ -28,6 +22,12 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.cluster_networks import FIXED_PLACES, services_of
+from portkey_migrate.inspection.network.network_policies import peers
+from portkey_migrate.inspection.workloads.single_programs import is_only_a_client
 from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
 from portkey_migrate.traffic.addresses.closed_ports import closed_ports
 from portkey_migrate.traffic.addresses.pools import ipv4_network

@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.apps.workloads.essential_programs import VPN
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import programs_of
@@ -16,6 +15,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.inspection.workloads.essential_programs import VPN
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.name_servers import network_of
 from portkey_migrate.traffic.network_needs import counted

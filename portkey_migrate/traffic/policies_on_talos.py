@@ -5,11 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import chain
 
-from portkey_migrate.apps.network.enforcement import enforcement_on_k3s, enforcement_on_talos
-from portkey_migrate.apps.network.network_policies import EGRESS, INGRESS, Manifest, allows_calls_by_labels, pod_keys, policies_of, refuses_somebody
-from portkey_migrate.apps.network.plugins import CILIUM, UNSEEN_BY_CILIUM, delays_labels
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.nodes.talos_nodes import talos_runs
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -18,6 +13,19 @@ from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.network.enforcement import enforcement_on_k3s, enforcement_on_talos
+from portkey_migrate.inspection.network.network_policies import (
+    EGRESS,
+    INGRESS,
+    Manifest,
+    allows_calls_by_labels,
+    pod_keys,
+    policies_of,
+    refuses_somebody,
+)
+from portkey_migrate.inspection.network.plugins import CILIUM, UNSEEN_BY_CILIUM, delays_labels
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 from portkey_migrate.traffic.ip_blocks import Cut, admit, describe, read_cuts
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 

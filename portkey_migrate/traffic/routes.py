@@ -7,27 +7,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.deployers import INSTANCE
-from portkey_migrate.apps.assignment.objects import annotations_of, labels_of
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.assignment.references import secret_made_by
-from portkey_migrate.apps.network.route_addresses import GATEWAY, TRAEFIK, is_served_by_cilium, readable, route_servers
-from portkey_migrate.apps.network.routes import (
-    ANY_HOST,
-    GATEWAY_ROUTES,
-    ROUTE_KINDS,
-    TRAEFIK_GROUPS,
-    Backend,
-    RouteRule,
-    protocol_of,
-    rules_of,
-    tls_of,
-)
-from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.installed import applied_documents
-from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -39,6 +21,24 @@ from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.deployers import INSTANCE
+from portkey_migrate.inspection.assignment.objects import annotations_of, labels_of
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.assignment.references import secret_made_by
+from portkey_migrate.inspection.network.route_addresses import GATEWAY, TRAEFIK, is_served_by_cilium, readable, route_servers
+from portkey_migrate.inspection.network.routes import (
+    ANY_HOST,
+    GATEWAY_ROUTES,
+    ROUTE_KINDS,
+    TRAEFIK_GROUPS,
+    Backend,
+    RouteRule,
+    protocol_of,
+    rules_of,
+    tls_of,
+)
+from portkey_migrate.inspection.platform.product import chosen_name
 from portkey_migrate.systems import cilium, helm
 
 # ---- hosts ----

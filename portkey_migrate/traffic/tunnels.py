@@ -5,9 +5,6 @@ from __future__ import annotations
 from itertools import takewhile
 from typing import NamedTuple, cast
 
-from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.workloads.single_programs import is_tunnel
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
@@ -17,6 +14,9 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.workloads.single_programs import is_tunnel
 
 _CONTROLLERS = ("traefik", "ingress-nginx", "nginx-ingress", "haproxy-ingress", "envoy", "contour")
 _CASE = "test_own_cluster.py::test_no_user_behind_a_tunnel_gets_404"

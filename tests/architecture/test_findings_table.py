@@ -15,7 +15,7 @@ def sources():
 
 
 def test_only_the_plan_the_table_and_init_know_editions():
-    allowed = ("core/model/plan.py", "core/plan/", TABLE, "commands/inspection/files.py")
+    allowed = ("core/model/plan.py", "core/plan/", TABLE, "planning/files/files.py")
     assert [name for name, text in sources().items() if "edition" in text.lower() and not name.startswith(allowed)] == []
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from portkey_migrate.apps.nodes.placement import is_selected
 from portkey_migrate.core.cluster.drained_pods import budgets_of
+from portkey_migrate.inspection.nodes.placement import is_selected
 
 LABELLED = {"metadata": {"name": "metal0", "namespace": "web", "labels": {"cores": "8", "disk": "ssd"}}}
 

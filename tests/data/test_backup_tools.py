@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.commands.inspection.home import warnings
 from portkey_migrate.core.model import Volume
 from portkey_migrate.data.backup_tools.check import backup_is_fresh
+from portkey_migrate.planning.home import warnings
 from tests.support.accepting import accepting
 from tests.support.backups import (
     longhorn_backup,

@@ -11,10 +11,10 @@ from portkey_migrate.core.model.relocation import BackupCache, Destination, Loca
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.relocation.recipe import RELOCATION_TASK
 from portkey_migrate.moves import kinds
-from portkey_migrate.moves.engine.entry_checks import checks_of
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
 from portkey_migrate.moves.state_machines.task import RELOCATION
+from portkey_migrate.moves.subjects.entry_checks import checks_of
 
 TABLE = yaml.safe_load(Path(__file__).with_name("guards_of_a_relocation.yaml").read_text())
 VOLUMES = (LocalVolume("notes", "data", "attic", "pv", {}),)

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.apps.nodes.node_liveness import Report
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.core.model import App, Change, Member, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.ports import HttpReply
+from portkey_migrate.inspection.nodes.node_liveness import Report
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.accepting import accepting

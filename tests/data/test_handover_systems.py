@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from portkey_migrate.apps.storage.volsync import saved_snapshot, seconds
+from portkey_migrate.apps.volsync import saved_snapshot, seconds
 from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, Unreachable
 from portkey_migrate.core.model import App, Change, Observation, Ref
 from portkey_migrate.core.ports import CommandResult

@@ -5,15 +5,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.apps.assignment.assignment import assign
-from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.apps.storage.folder_access import FolderAccesses
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model.findings import NEWEST_EDITION
 from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.model.ways import VolumeSettings
 from portkey_migrate.data.discovery import read_data
+from portkey_migrate.inspection.assignment.assignment import assign
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from tests.support.manifests import manifest, plan, service, workload
 
 ADDRESSES = {"attic": "192.0.2.11", "shed": "192.0.2.12"}

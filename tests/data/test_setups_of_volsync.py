@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.apps.storage.volsync import CopyBackupRepository
+from portkey_migrate.apps.volsync import CopyBackupRepository
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.copied_claims import change_of, context_of, manifest, storage_class
 

@@ -5,10 +5,10 @@ import re
 import pytest
 import yaml
 
-from portkey_migrate.apps.network.cilium_on_talos import how_to_set
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model.findings import NEWEST_EDITION
+from portkey_migrate.inspection.network.cilium_on_talos import how_to_set
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.homes.test_machine_patches import give_links, node

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import labels_of
 from tests.homes.machines import agent
 from tests.homes.remedies import fix_of, with_pods
 from tests.support import longhorn_homes

@@ -2,7 +2,7 @@
 
 import pytest
 
-from portkey_migrate.apps.objects.object_rules import cleaned
+from portkey_migrate.inspection.objects.object_rules import cleaned
 from portkey_migrate.systems import cilium, helm
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, service, workload

@@ -9,9 +9,9 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate.commands.inspection.files import files
-from portkey_migrate.commands.inspection.machine_facts import MachineFacts
 from portkey_migrate.core.model.hardware import Disk, Hardware
+from portkey_migrate.planning.files.files import files
+from portkey_migrate.planning.k3s.machine_facts import MachineFacts
 from portkey_migrate.systems.talos.schematics import id_of, upload_of
 from tests.homes.machines import DENIED, ODROID, PIS, as_boards, node
 from tests.support.homes import home_with_objects

@@ -13,7 +13,8 @@ from portkey_migrate.core.model import NodeInventory
 from portkey_migrate.core.model.hardware import Disk, Hardware, Link, Route
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode, decoder
 from portkey_migrate.journal.rows import text
-from portkey_migrate.moves import kinds, registry, stored_items
+from portkey_migrate.moves import kinds, registry
+from portkey_migrate.moves.recorded import stored_items
 
 
 @dataclass(frozen=True)

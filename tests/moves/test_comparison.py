@@ -20,8 +20,8 @@ from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.moves.comparison import Record, compare
-from portkey_migrate.moves.finish.leftovers import KEPT_FILES
 from portkey_migrate.moves.methods import METHODS
+from portkey_migrate.moves.recipes.leftovers import KEPT_FILES
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
 from tests.support.fake_clock import FakeClock

@@ -16,9 +16,9 @@ from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import Change, Cluster, CountedLines, Ref
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
 from portkey_migrate.core.ports import HttpReply
-from portkey_migrate.moves.engine.entry_checks import run_checks
 from portkey_migrate.moves.registry import CHECKS, applicable_checks, check_by_id
 from portkey_migrate.moves.state_machines.app import PREPARATION
+from portkey_migrate.moves.subjects.entry_checks import run_checks
 from portkey_migrate.traffic.earlier_releases.names import key_path, key_url
 from tests.support.speedtest import APP, INVENTORY, KEY, Clusters, closed_quota, endpoints, external_dns, make_object, node, pod
 

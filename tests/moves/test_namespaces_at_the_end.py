@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.core.model import Ref
-from portkey_migrate.moves.finish import leftovers
+from portkey_migrate.moves.recipes import leftovers
 
 
 def listed(kind, name, *owners):

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.assignment.reading import unassigned_objects
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Cluster, Plan, Selector
+from portkey_migrate.inspection.assignment.reading import unassigned_objects
 from portkey_migrate.moves.inventory import read_inventory
 from tests.support.speedtest import APP, make_object
 

@@ -8,16 +8,16 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
+from portkey_migrate.apps.gitops.platforms import GITOPS_ENGINES
 from portkey_migrate.apps.platform.installed import release_of
 from portkey_migrate.apps.platform.k3s_charts import helm_commands
-from portkey_migrate.apps.platform.platforms import GITOPS_ENGINES
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
-from portkey_migrate.commands.session.git_files import write_rebuild
+from portkey_migrate.commands.session.git import write_rebuild
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import Commands
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.moves.rebuild.page import rebuild_of
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues

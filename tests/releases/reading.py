@@ -6,7 +6,8 @@ from dataclasses import asdict
 from portkey_migrate.commands.cli.main import main
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.journal import read, seal
-from portkey_migrate.moves import kinds, registry, stored_items
+from portkey_migrate.moves import kinds, registry
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.releases import replay

@@ -7,7 +7,7 @@ this file marks the rows as done, and only the steps for the cluster get a chang
 from contextlib import closing
 from dataclasses import asdict, replace
 
-from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
@@ -16,9 +16,10 @@ from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.cloudnative_pg.replication import OfCluster
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves import kinds, methods, stored_items
+from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.inventory import read_inventory
-from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe, row_names
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.stored_recipes import RollbackRecipe, row_names
 from tests.support.fake_clock import ticking_clock
 from tests.support.fake_cluster import FakeCluster
 from tests.support.journals import FixedIds

@@ -4,7 +4,7 @@ import typing
 from contextlib import suppress
 from dataclasses import MISSING, fields, is_dataclass, make_dataclass
 
-from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.core.model import AppInventory, NodeInventory
 from portkey_migrate.core.model.inventory import CopiedObjects  # every release since d6c8758a has it there
 from portkey_migrate.moves import kinds, methods, registry

@@ -17,7 +17,7 @@ from portkey_migrate.lab import faults
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import methods, registry
-from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.systems.settings import load_settings
 from tests.releases import interface
 

@@ -8,8 +8,7 @@ from portkey_migrate.core import items
 from portkey_migrate.data.cloudnative_pg.replication import OfCluster
 from portkey_migrate.journal import formats
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.rollback import stored_recipes
+from portkey_migrate.moves.recorded import stored_items, stored_recipes
 from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.releases import replay
 from tests.releases.reading import check_reading, is_part_of

@@ -7,7 +7,8 @@ import pytest
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.errors import UnknownName
-from portkey_migrate.moves import kinds, stored_items
+from portkey_migrate.moves import kinds
+from portkey_migrate.moves.recorded import stored_items
 from tests.releases.record_names import COMMAND, record_additions, record_files, unrecorded
 from tests.releases.stored_names import breaks, earlier_names, records, stored_names
 

@@ -10,21 +10,21 @@ from pathlib import Path
 
 import yaml
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.apps.platform import platforms
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.files import files
-from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.commands.session.plan_files import names
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.plan import loader
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.inventory import read_inventory
+from portkey_migrate.planning.files.files import files
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
 from tests.support.fake_cluster import FakeCluster
 from tests.support.lab_worlds import new_world
 
@@ -84,8 +84,8 @@ def write(home: Home, folder: Path) -> Path:
 
 
 def planning_case(*names):
-    """The objects in these files of tests/commands/inspection/planning."""
-    folder = Path(__file__).parents[1] / "commands" / "inspection" / "planning"
+    """The objects in these files of tests/planning/orders."""
+    folder = Path(__file__).parents[1] / "planning" / "orders"
     return [found for name in names for found in yaml.safe_load_all((folder / f"{name}.yaml").read_text())]
 
 

@@ -1,10 +1,10 @@
 """Short ways to write the objects of a cluster, and plans for them."""
 
-from portkey_migrate.apps.assignment.assignment import assign, propose
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.core.model import App, Cluster, Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
+from portkey_migrate.inspection.assignment.assignment import assign, propose
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 
 
 def manifest(text, spec=None, *, labels=None, annotations=None, owner=None, **fields):

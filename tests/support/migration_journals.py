@@ -16,7 +16,7 @@ from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.kinds import lifecycle
-from portkey_migrate.moves.stored_items import to_data
+from portkey_migrate.moves.recorded.stored_items import to_data
 from tests.support.fake_clock import ticking_clock
 from tests.support.inventories import make_image, make_inventory
 from tests.support.journals import FixedIds

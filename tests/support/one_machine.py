@@ -1,8 +1,8 @@
 """A home with one machine that moves in one evening, as `migrate init` sees it."""
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
 from tests.support.manifests import manifest, workload
 from tests.support.two_clusters import controller
 

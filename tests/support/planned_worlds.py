@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun

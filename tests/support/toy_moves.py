@@ -16,10 +16,10 @@ from portkey_migrate.core.model.results import ok
 from portkey_migrate.core.ports import Ports
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import kinds, methods, registry
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.engine.transitions import Outcome, Transitions
+from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.readiness.blockers import stranded_apps
+from portkey_migrate.moves.subjects.subjects import Subjects
 from tests.support import toy_system
 from tests.support.fake_clock import FakeClock
 from tests.support.inventories import make_inventory

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Change, Observation, Ref

@@ -6,16 +6,16 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from portkey_migrate.apps.objects.object_rules import cleaned
 from portkey_migrate.apps.workloads.scaling import Scale
-from portkey_migrate.commands.inspection.files import files
-from portkey_migrate.commands.session.inspect import _warnings
+from portkey_migrate.commands.session.init import _warnings
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.findings import NEWEST_EDITION
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.core.ports import CommandResult, DnsReply
+from portkey_migrate.inspection.objects.object_rules import cleaned
 from portkey_migrate.moves.recipes.all_at_once import forward
+from portkey_migrate.planning.files.files import files
 from portkey_migrate.systems import cilium
 from portkey_migrate.traffic.addresses.kept import addresses_are_kept
 from portkey_migrate.traffic.addresses.steps import KeepNodePorts, without_source

@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.commands.inspection.order import needed_by_others
 from portkey_migrate.core.ports import DnsReply
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.planning.order.order import needed_by_others
 from portkey_migrate.traffic import own_connection
 from portkey_migrate.traffic.name_servers import dns_is_recorded, dns_server_answers, ending_name_servers
 from tests.support.accepting import accepting

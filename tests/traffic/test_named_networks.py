@@ -8,9 +8,9 @@ from ipaddress import IPv4Network
 
 import pytest
 
-from portkey_migrate.apps.network.cluster_networks import pod_network, pods_of
 from portkey_migrate.core.cluster.named_addresses import networks_in
 from portkey_migrate.core.model.answers import Answer
+from portkey_migrate.inspection.network.cluster_networks import pod_network, pods_of
 from portkey_migrate.traffic.answers.checks import ANY_DIFFERENCE, compare
 from portkey_migrate.traffic.answers.named_networks import Network, explain_refusal, remedy_for, settings_in
 from portkey_migrate.traffic.answers.record import Comparison, Request, differences

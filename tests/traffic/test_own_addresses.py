@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Ref, escape_key, value_at
+from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.moves.state_machines.app import CUTOVER, STOP_AT_ONCE
 from portkey_migrate.traffic.addresses.steps import AdvertiseAddress, KeepNodePorts, ReleaseServiceAddress, ServiceAddressPool, TakeServiceAddress

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.network.route_addresses import current_address
 from portkey_migrate.core.model import Selector, Task
 from portkey_migrate.core.model.plan import AllAtOnce
+from portkey_migrate.inspection.network.route_addresses import current_address
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.accepting import accepting

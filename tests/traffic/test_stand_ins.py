@@ -7,16 +7,16 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import read_cluster
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.network_policies import digest_of_rules
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY, NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, CalledService, Change, Cluster, Member, Observation, Plan, Volume, unflatten
 from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.model.relays import ACTIVE, BY_RELAYS
+from portkey_migrate.inspection.assignment.objects import read_cluster
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.network_policies import digest_of_rules
 from portkey_migrate.machines.k3s.served_hosts import served_paths
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once

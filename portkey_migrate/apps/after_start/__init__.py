@@ -1,1 +1,1 @@
-"""Apps that need a person after each start, such as a sealed Vault. `moves/engine/attended_starts.py` asks that person."""
+"""Apps that need a person after each start, such as a sealed Vault. `moves/after_start/attended_starts.py` asks that person."""

@@ -8,9 +8,6 @@ from typing import Any
 
 from portkey_migrate.apps.after_start.vault import SHAMIR, SealedServer, is_server, sealed_servers
 from portkey_migrate.apps.after_start.workloads import Pod, attended_of, attended_on_node
-from portkey_migrate.apps.assignment.pods import apps_of_pod
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.workloads.in_containers import run_in
 from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -22,6 +19,9 @@ from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_EVENING,
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.core.yaml_writer import entry
+from portkey_migrate.inspection.assignment.pods import apps_of_pod
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.workloads.in_containers import run_in
 
 _SEAL_TYPE = re.compile(r'"type": *"([\w-]+)"')
 _HAS_RECOVERY_KEYS = re.compile(r'"recovery_seal": *true')

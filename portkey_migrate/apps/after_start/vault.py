@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.core.cluster.programs import Program
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import AfterStart
+from portkey_migrate.inspection.assignment.assignment import Assignment
 
 _IMAGE = re.compile(r"vault(-enterprise(-fips)?)?|openbao(-hsm)?(-ubi)?")
 _SERVER = re.compile(r"(^|(vault|bao|\.sh) +)server\b")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.objects.copying import CopyObject, StepOnTalos
+from portkey_migrate.apps.copies.copying import CopyObject, StepOnTalos
 from portkey_migrate.apps.platform.charts.passwords import SeedForChart, was_restored
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD

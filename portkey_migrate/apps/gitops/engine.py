@@ -11,17 +11,13 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import ClassVar, cast
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
-from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder
 from portkey_migrate.apps.gitops.repository import NO_CHECKOUT, Checkout
 from portkey_migrate.apps.objects.choice import changing_class, copy_objects, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.apps.platform.installed import installed_releases, planned_profiles, profiles_of
-from portkey_migrate.apps.platform.product import ingress_of
-from portkey_migrate.apps.platform.shared_deployers import recorded_policies
 from portkey_migrate.apps.platform.temporary_values import lasting_tasks, talos_has_monitors
-from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
+from portkey_migrate.apps.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.items import Item
@@ -30,6 +26,10 @@ from portkey_migrate.core.model import AppInventory, Side, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.results import CheckResult, skip
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
+from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.inspection.platform.product import ingress_of
+from portkey_migrate.inspection.platform.shared_deployers import recorded_policies
 from portkey_migrate.systems.kube import kube_of
 
 #: Annotations that only one ingress controller understands.

@@ -11,17 +11,17 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from posixpath import normpath
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.gitops.repository import NO_CHECKOUT, Checkout
-from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.apps.platform.installed import InstalledRelease
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.core.text import digest_of
 from portkey_migrate.core.yaml_writer import document
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 
 #: The name of the root object, and of the ConfigMap in the folder that shows which version of it Git has.
 ROOT = "talos-root"

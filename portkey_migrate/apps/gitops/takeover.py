@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from portkey_migrate.apps.gitops.engine import GitOps, objects_on_talos
 from portkey_migrate.apps.gitops.folder import ROOT
-from portkey_migrate.apps.platform.platforms import clusters_of
+from portkey_migrate.apps.gitops.platforms import clusters_of
 from portkey_migrate.apps.platform.temporary_values import releases_with_zero_replicas
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context

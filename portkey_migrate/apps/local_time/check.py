@@ -9,9 +9,6 @@ from datetime import datetime, timedelta
 from portkey_migrate.apps.local_time.copies import comes_from_git, follows_the_server
 from portkey_migrate.apps.local_time.mounts import LOCALTIME, Spec, ZoneVolume, zone_volumes
 from portkey_migrate.apps.local_time.remedies import mount_a_config_map, name_the_zone, set_time_zone
-from portkey_migrate.apps.storage.volsync import scheduled_runs
-from portkey_migrate.apps.workloads.in_containers import run_in
-from portkey_migrate.apps.workloads.live_entries import live_entries
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ARGOCD
@@ -24,6 +21,9 @@ from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, wors
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.time_zones import is_utc, zone_file
+from portkey_migrate.inspection.storage.schedules import scheduled_runs
+from portkey_migrate.inspection.workloads.in_containers import run_in
+from portkey_migrate.inspection.workloads.live_entries import live_entries
 
 _LOSS = "local-time"
 _IN_EACH_HOUR = re.compile(r"@hourly|@every\s.*|\S+(\s+[*?](/1)?){4}")

@@ -8,9 +8,7 @@ from copy import deepcopy
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.local_time.mounts import NAME_KEY, config_map_of, key_of, with_config_map, zone_volumes
-from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, WORKLOADS, pod_spec
@@ -20,6 +18,8 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.time_zones import is_utc, zone_file
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.platform.product import chosen_name
 
 
 def follows_the_server(kind: str, workload: Mapping[str, Any] | None) -> bool:

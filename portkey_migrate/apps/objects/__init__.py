@@ -1,1 +1,1 @@
-"""The objects of an app that a move copies to Talos, with their namespaces and Secrets."""
+"""The objects of an app as a whole: which are copied, their namespaces and their owners, and what changes in them afterwards."""

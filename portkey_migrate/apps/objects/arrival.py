@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from portkey_migrate.apps.images import digest
-from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_of
 from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of, pod_spec
 from portkey_migrate.core.model import AppInventory, Member, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.text import digest_of
+from portkey_migrate.inspection.objects.object_rules import cleaned, comparable, rule_of
+from portkey_migrate.inspection.workloads.images import digest
 
 _RELEASE = r"metadata.annotations.meta\.helm\.sh/release-name"
 _OF_FLUX = r"metadata.labels.helm\.toolkit\.fluxcd\.io/name"
@@ -41,10 +40,6 @@ def version_of(key: ObjectKey, manifest: Mapping[str, Any], inventory: AppInvent
     if kind == "Secret" or ("." in kind and not any(member.stopped and member.ref("") == key.ref("") for member in inventory.members)):
         return f"{value_at(manifest, 'metadata.uid')}/{value_at(manifest, 'metadata.resourceVersion' if kind == 'Secret' else 'metadata.generation')}"
     return digest_of(comparable(kind, cleaned(kind, manifest)))
-
-
-def digest_of(content: object) -> str:
-    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def _tagged_images(member: Member, objects: Mapping[ObjectKey, Mapping[str, Any]]) -> tuple[str, ...]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from portkey_migrate.apps.objects.copying import copy_of, replacing
+from portkey_migrate.apps.copies.copying import copy_of, replacing
 from portkey_migrate.apps.objects.state import STATES, digest_of_values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, MARK_FIELD

@@ -9,11 +9,8 @@ from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from typing import Any
 
-from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
-from portkey_migrate.apps.network.route_addresses import object_if_served
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.objects.arrival import version_of
-from portkey_migrate.apps.objects.copying import CopyObject, pins_images
-from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_of
 from portkey_migrate.apps.secrets.writers import Values, values_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -25,6 +22,10 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.inspection.network.route_addresses import object_if_served
+from portkey_migrate.inspection.objects.object_rules import cleaned, comparable, rule_of
+from portkey_migrate.inspection.workloads.images import pins_images
 
 #: It is not enough that Talos has these too: the move would not copy the data, or not stop the Pods on K3s.
 _NEED_STEPS = ("PersistentVolumeClaim", *BUILT_IN)

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.local_time.copies import MakeZoneFiles
-from portkey_migrate.apps.objects.copying import CopyObject
-from portkey_migrate.apps.objects.object_rules import in_order, is_unknown, is_untouched_account, rule_of
-from portkey_migrate.apps.platform.product import ingress_of
 from portkey_migrate.apps.secrets.steps import CopySecret
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
@@ -16,6 +14,8 @@ from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import is_kubernetes_group
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.objects.object_rules import in_order, is_unknown, is_untouched_account, rule_of
+from portkey_migrate.inspection.platform.product import ingress_of
 
 
 def kind_in(name: str) -> str:

@@ -7,13 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import AssignedApp
-from portkey_migrate.apps.assignment.objects import Object, short_kind
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.objects.object_rules import rule_of
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines
-from portkey_migrate.apps.objects.recorded_copies import healthy_when_copied
-from portkey_migrate.apps.platform.sealing_keys import restart_commands
+from portkey_migrate.apps.copies.recorded_copies import healthy_when_copied
+from portkey_migrate.apps.patch_commands import kubectl_lines
+from portkey_migrate.apps.secrets.sealing_keys import restart_commands
 from portkey_migrate.apps.secrets.writers import MANAGED, SEALED_SECRET, SEALED_SECRETS, writer_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_of, healthy_conditions
@@ -28,6 +24,10 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn, worst_of
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed, visible
+from portkey_migrate.inspection.assignment.assignment import AssignedApp
+from portkey_migrate.inspection.assignment.objects import Object, short_kind
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.objects.object_rules import rule_of
 
 #: A value of the result: a sentence about each object that the plan does not accept.
 UNHEALTHY = "unhealthy"

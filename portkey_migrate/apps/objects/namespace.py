@@ -7,12 +7,8 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.network.network_policies import namespace_keys
-from portkey_migrate.apps.network.route_addresses import GATEWAY, readable
-from portkey_migrate.apps.objects.metadata import carried_metadata
+from portkey_migrate.apps.pods.helper_pods import with_claims
 from portkey_migrate.apps.secrets.helm_revisions import other_revisions_on_talos
-from portkey_migrate.apps.storage.helper_pods import with_claims
-from portkey_migrate.apps.workloads.pod_security import ENFORCE, needs_privileged
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
@@ -25,6 +21,10 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
+from portkey_migrate.inspection.network.network_policies import namespace_keys
+from portkey_migrate.inspection.network.route_addresses import GATEWAY, readable
+from portkey_migrate.inspection.objects.metadata import carried_metadata
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE, needs_privileged
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 

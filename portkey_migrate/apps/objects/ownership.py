@@ -10,9 +10,6 @@ from dataclasses import replace
 from http import HTTPStatus
 from typing import Any
 
-from portkey_migrate.apps.earlier_releases.metadata import annotations_left_out
-from portkey_migrate.apps.gitops.flux.objects import deployer_of
-from portkey_migrate.apps.objects.metadata import Until, late_metadata
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.managed_fields import MANAGERS, Entry, entries_of_others, has_fields_to_return, returned_managers
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
@@ -22,6 +19,9 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Re
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
+from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.earlier_releases.metadata import annotations_left_out
+from portkey_migrate.inspection.objects.metadata import Until, late_metadata
 from portkey_migrate.systems.kube import kube_of, ownership, template
 
 Object = Mapping[str, Any]

@@ -7,15 +7,8 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from itertools import product
 
-from portkey_migrate.apps.assignment.deployers import INSTANCE
-from portkey_migrate.apps.assignment.external import written_destinations
-from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
-from portkey_migrate.apps.assignment.references import needs_of_pods
 from portkey_migrate.apps.local_time.copies import in_local_time
-from portkey_migrate.apps.network.network_policies import applies_to, digest_of_rules, is_other_policy, rules_of
-from portkey_migrate.apps.nodes.on_talos import with_node_names
-from portkey_migrate.apps.objects.arrival import digest_of
-from portkey_migrate.apps.storage.folder_mounts import mounts_of_claims
+from portkey_migrate.apps.pods.folder_mounts import mounts_of_claims
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.local_images import with_own_template
@@ -35,7 +28,13 @@ from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import digest_of, listed
+from portkey_migrate.inspection.assignment.deployers import INSTANCE
+from portkey_migrate.inspection.assignment.external import written_destinations
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, labels_of
+from portkey_migrate.inspection.assignment.references import needs_of_pods
+from portkey_migrate.inspection.network.network_policies import applies_to, digest_of_rules, is_other_policy, rules_of
+from portkey_migrate.inspection.nodes.on_talos import with_node_names
 
 SETTINGS, VALUES = ("Secret", "ConfigMap"), ("data", "binaryData")
 IMAGE = "image"  # in place of a kind: `image/NAMESPACE/MEMBER/CONTAINER`

@@ -5,11 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import Object, annotations_of, labels_of, short_kind
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.platform.provided import task_for_method
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS
 from portkey_migrate.apps.secrets.writers import SEALING_KEY, original_of
 from portkey_migrate.core.checks import check
@@ -22,6 +17,11 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import Object, annotations_of, labels_of, short_kind
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.platform.provided import task_for_method
 from portkey_migrate.systems import helm
 
 CLUSTER_ISSUER, SECRET_STORE = "ClusterIssuer.cert-manager.io", "ClusterSecretStore.external-secrets.io"

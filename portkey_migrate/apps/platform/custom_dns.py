@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from portkey_migrate.apps.platform.restarts import Restart
+from portkey_migrate.apps.workloads.restarts import Restart
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit, Fix

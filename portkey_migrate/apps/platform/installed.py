@@ -7,20 +7,18 @@ from functools import reduce
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.objects import Object, labels_of
 from portkey_migrate.apps.platform.temporary_values import zero_replicas
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import Task, flatten, unflatten
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.tasks import Words
+from portkey_migrate.core.model.tasks import IN_THE_PLAN, Words
 from portkey_migrate.core.plan.secrets import looks_secret
+from portkey_migrate.inspection.assignment.objects import Object, labels_of
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.helm_values import ChartValues, documents_in_file, read_values
-
-IN_THE_PLAN = "{plan}/"
 
 
 class InstalledRelease(NamedTuple):

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
-from portkey_migrate.apps.assignment.deployers import K3S_CHART
-from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import Words
+from portkey_migrate.inspection.assignment.deployers import K3S_CHART
+from portkey_migrate.inspection.assignment.objects import Object
 
 #: Without a login, a token, or a variable of K3s for its own file server.
 _PUBLIC_ADDRESS = re.compile(r"(https?|oci)://[^@?%{}\s]+")

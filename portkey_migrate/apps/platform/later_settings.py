@@ -4,16 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.assignment.objects import short_kind
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
 from portkey_migrate.apps.objects.health import subject_of_the_platform
-from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of
-from portkey_migrate.apps.platform import sealing_keys
 from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE, carried_settings, installation_of
-from portkey_migrate.apps.platform.provided import task_for_method
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS, objects_of
-from portkey_migrate.apps.secrets import writers
+from portkey_migrate.apps.secrets import sealing_keys, writers
 from portkey_migrate.apps.secrets.remedies import make_equal
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -23,6 +18,10 @@ from portkey_migrate.core.model import CLUSTERS, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import short_kind
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.platform.provided import task_for_method
 
 #: Without these, a Secret of Talos works until it expires or changes.
 RENEWING_KINDS = ("Certificate", "Issuer.cert-manager.io", CLUSTER_ISSUER, "SecretStore.external-secrets.io", SECRET_STORE)

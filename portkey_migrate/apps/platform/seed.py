@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.assignment.field_managers import managers_of
-from portkey_migrate.apps.assignment.objects import ObjectIndex, annotations_of, labels_of
-from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject, replacing
+from portkey_migrate.apps.copies.copying import DEFINITION, CopyObject, replacing
+from portkey_migrate.apps.copies.node_ports import require_free_node_ports
+from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of, was_copied, with_record
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.apps.objects.node_ports import require_free_node_ports
-from portkey_migrate.apps.objects.object_rules import rule_of
 from portkey_migrate.apps.objects.ownership import NOBODY, RETURNED, ReturnFields
-from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of, was_copied, with_record
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS, AddCustomDns, RestartCoreDns
-from portkey_migrate.apps.platform.sealing_keys import ReadSealingKeys
+from portkey_migrate.apps.secrets.sealing_keys import ReadSealingKeys
 from portkey_migrate.apps.secrets.steps import CopySecret, KeepValues
 from portkey_migrate.apps.secrets.writers import EXTERNAL_SECRET, FROM_OTHER_OBJECTS, SEALING_KEY, writer_of
 from portkey_migrate.core.cluster.context import Context
@@ -27,6 +24,9 @@ from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
+from portkey_migrate.inspection.assignment.field_managers import managers_of
+from portkey_migrate.inspection.assignment.objects import ObjectIndex, annotations_of, labels_of
+from portkey_migrate.inspection.objects.object_rules import rule_of
 
 #: Secrets that belong to one cluster.
 _NOT_COPIED = (ACCOUNT_TOKEN, "helm.sh/release.v1", "bootstrap.kubernetes.io/token")

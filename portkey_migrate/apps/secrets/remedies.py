@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.assignment.objects import annotations_of
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines, patch_command
-from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of
+from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
+from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
 from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.writers import Manifest, Values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.network.route_addresses import readable
 
 SEAL_FOR_BOTH = "Seal it with the key of K3s, which lacks the keys that Talos adds"
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import ClassVar
 
-from portkey_migrate.apps.objects.copying import replacing
-from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of, has_changed_on_talos, was_copied, with_record
+from portkey_migrate.apps.copies.copying import replacing
+from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of, has_changed_on_talos, was_copied, with_record
 from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
 from portkey_migrate.apps.secrets.writers import Manifest, Values

@@ -7,11 +7,11 @@ from collections.abc import Mapping, Sequence
 from enum import Enum, auto
 from typing import Any, NamedTuple, Protocol
 
-from portkey_migrate.apps.objects.metadata import REFLECTS, Until, carried_metadata
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import Fields, split_path, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
+from portkey_migrate.inspection.objects.metadata import REFLECTS, Until, carried_metadata
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 

@@ -5,11 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.nodes.devices import has_portable_device
-from portkey_migrate.apps.nodes.on_talos import with_node_names
-from portkey_migrate.apps.nodes.talos_nodes import talos_runs
-from portkey_migrate.apps.storage.helper_pods import DEADLINE
+from portkey_migrate.apps.pods.helper_pods import DEADLINE
 from portkey_migrate.apps.workloads.node_demands import demands_of, meet_demands, shortfall_of
 from portkey_migrate.apps.workloads.pod_remedies import admit_pod
 from portkey_migrate.core.checks import check
@@ -23,6 +19,10 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.nodes.devices import has_portable_device
+from portkey_migrate.inspection.nodes.on_talos import with_node_names
+from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 

@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from http import HTTPStatus
 
-from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import LAST_RUN, owner_of
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.inspection.assignment.objects import annotations_of
 from portkey_migrate.systems.kube import kube_of
 
 _SCHEDULED_FOR = "batch.kubernetes.io/cronjob-scheduled-timestamp"

@@ -9,8 +9,7 @@ from typing import Any
 
 from portkey_migrate.apps.local_time.mounts import LOCALTIME, is_zone_path, zone_volumes
 from portkey_migrate.apps.local_time.remedies import mount_a_config_map, name_the_zone
-from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind
-from portkey_migrate.apps.storage.folder_mounts import change_of_definition
+from portkey_migrate.apps.pods.folder_mounts import change_of_definition
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import pod_spec
@@ -19,6 +18,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION, CheckResult, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.inspection.nodes.machine_data import data_folders, folders_left_behind
 
 _OF_OLD_SYSTEM = re.compile(r"((/var)?/run/(k3s|flannel|systemd|docker\.sock)|/var/lib/rancher)(/.*)?")
 #: What Talos has, can create, or can get from an extension. The rest of its root is read-only.

@@ -9,11 +9,8 @@ import re
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.each_app import of_each_app
-from portkey_migrate.apps.nodes.on_talos import is_from_git
-from portkey_migrate.apps.nodes.talos_nodes import talos_runs
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.workloads.admission import spec_on_talos, starting_members
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -25,6 +22,9 @@ from portkey_migrate.core.model import Member, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.nodes.on_talos import is_from_git
+from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 
 
 class Lack(NamedTuple):

@@ -10,11 +10,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from portkey_migrate.apps.images import running_tags
-from portkey_migrate.apps.nodes.node_liveness import nodes_of
-from portkey_migrate.apps.objects.copying import pins_images
+from portkey_migrate.apps.pods.placeholder_pods import NODES_WITH_IMAGES, RECORDED_BY, nodes_with_images
 from portkey_migrate.apps.workloads.newer_builds import DIGESTS, is_deployed_by_gitops, newer_builds, what_stays
-from portkey_migrate.apps.workloads.placeholder_pods import NODES_WITH_IMAGES, RECORDED_BY, nodes_with_images
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.local_images import own_template, replacements
@@ -25,6 +22,8 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.nodes.node_liveness import nodes_of
+from portkey_migrate.inspection.workloads.images import pins_images, running_tags
 from portkey_migrate.systems.kube import kube_of, template
 from portkey_migrate.systems.kube.template import IMAGES, KEY, LOCAL, OWN, REPLACEMENTS, WORKLOAD
 
@@ -46,7 +45,7 @@ class _OfTemplate(Step):
         return template.ref_of(self._key.ref(self.side))
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        """The role of an earlier release can lack them, so `moves/readiness/permissions.py` names them as optional."""
+        """The role of an earlier release can lack them, so `moves/checks/permissions.py` names them as optional."""
         return ()
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:

@@ -6,10 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.objects import CLAIM, labels_of
-from portkey_migrate.apps.assignment.reading import refuse
-from portkey_migrate.apps.storage.postgres import CONTAINER, OF_CLUSTER, PORT
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.cluster.workloads import (
@@ -33,6 +29,10 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import ReplicatedCluster
 from portkey_migrate.core.model.relays import Relay, RelayPort
 from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.inspection.assignment.objects import CLAIM, labels_of
+from portkey_migrate.inspection.assignment.reading import refuse
+from portkey_migrate.inspection.storage.postgres import CONTAINER, OF_CLUSTER, PORT
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 

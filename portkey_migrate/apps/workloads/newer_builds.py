@@ -20,10 +20,8 @@ from contextlib import suppress
 from dataclasses import astuple
 from typing import NamedTuple
 
-from portkey_migrate.apps.images import digest, digests_of
-from portkey_migrate.apps.objects.copying import pins_images
-from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
-from portkey_migrate.apps.workloads.placeholder_pods import NODES_WITH_IMAGES, Spec
+from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
+from portkey_migrate.apps.pods.placeholder_pods import NODES_WITH_IMAGES, Spec
 from portkey_migrate.apps.workloads.placeholders import LASTING, EndPlaceholder, MakePlaceholder, has_its_images, problem_of, waiting
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.local_images import keeps_old_build, own_template, with_own_template
@@ -34,6 +32,7 @@ from portkey_migrate.core.model import Change, Fields, Member, Ref, Side, value_
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.inspection.workloads.images import digest, digests_of, pins_images
 
 DIGESTS = "digests"  # a value of a result: by workload, what `running_tags` has returned
 _TAG = "pulled_tag"  # a value of the result of `PullTag`

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, labels_of, own_taints
-from portkey_migrate.apps.nodes.on_talos import HOSTNAME, is_from_git
-from portkey_migrate.apps.nodes.placement import is_selected, tolerates
-from portkey_migrate.apps.nodes.talos_nodes import has_document, patch_lines, talos_nodes, talos_runs
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines, patch_command
+from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
 from portkey_migrate.core.model import Member, value_at
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, labels_of, own_taints
+from portkey_migrate.inspection.nodes.on_talos import HOSTNAME, is_from_git
+from portkey_migrate.inspection.nodes.placement import is_selected, tolerates
+from portkey_migrate.inspection.nodes.talos_nodes import has_document, patch_lines, talos_nodes, talos_runs
 
 Manifest = Mapping[str, Any]
 

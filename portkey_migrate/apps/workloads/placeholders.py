@@ -5,15 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
-from portkey_migrate.apps.images import image_ids, imported_images
-from portkey_migrate.apps.nodes.node_liveness import nodes_of
-from portkey_migrate.apps.objects.copying import pins_images
-from portkey_migrate.apps.storage.attachments import decides_on_node, nodes_for_claim
-from portkey_migrate.apps.storage.helper_pods import PATIENCE, is_for_one_pod, placed
-from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
-from portkey_migrate.apps.storage.nfs import share_of
-from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, waits_for_device
-from portkey_migrate.apps.workloads.placeholder_pods import (
+from portkey_migrate.apps.pods.attachments import decides_on_node, nodes_for_claim
+from portkey_migrate.apps.pods.helper_pods import PATIENCE, is_for_one_pod, placed
+from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
+from portkey_migrate.apps.pods.placeholder_pods import (
     COMMAND,
     NODES_WITH_IMAGES,
     Spec,
@@ -24,7 +19,7 @@ from portkey_migrate.apps.workloads.placeholder_pods import (
     with_images,
     with_shares,
 )
-from portkey_migrate.apps.workloads.pod_problems import has_no_node, is_refused, pending_warning, problems_of, why_it_waits
+from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, waits_for_device
 from portkey_migrate.apps.workloads.pod_remedies import run_pod
 from portkey_migrate.apps.workloads.sysctls import allow_sysctls
 from portkey_migrate.core.checks import check
@@ -38,6 +33,10 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import count
+from portkey_migrate.inspection.nodes.node_liveness import nodes_of
+from portkey_migrate.inspection.storage.nfs import share_of
+from portkey_migrate.inspection.workloads.images import image_ids, imported_images, pins_images
+from portkey_migrate.inspection.workloads.pod_problems import has_no_node, is_refused, pending_warning, problems_of, why_it_waits
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -67,7 +66,7 @@ class _OfPlaceholder(Step):
         return Ref(self.side, "Pod", self.namespace, name_of(self.workload, self.member, self.replica))
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        """The role of an earlier release lacks them, so `moves/readiness/permissions.py` names them as optional."""
+        """The role of an earlier release lacks them, so `moves/checks/permissions.py` names them as optional."""
         return ()
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:

@@ -6,13 +6,13 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from portkey_migrate.apps.nodes.placement import COMMON
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.workloads.node_demands import meet_demands, remove_taints, shortfall_of
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Member
+from portkey_migrate.inspection.nodes.placement import COMMON
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 
 _LACKING_RESOURCE = re.compile(r"(?:Insufficient |OutOf)([\w./-]*\w)")
 _MISSING_CLASS = re.compile(r'(PriorityClass) with name (\S+) was found|(RuntimeClass) "([^"]+)" not found')

@@ -5,12 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import Object
-from portkey_migrate.apps.nodes.node_liveness import on_lost_nodes
-from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
-from portkey_migrate.apps.storage.nfs import share_of, shares_of_pod
 from portkey_migrate.apps.workloads.scaling import replicas_now
-from portkey_migrate.apps.workloads.single_programs import why_single
 from portkey_migrate.core.checks import NO_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.programs import programs_of
@@ -21,6 +16,11 @@ from portkey_migrate.core.model import AppInventory, Ref, matches, products, val
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.nodes.node_liveness import on_lost_nodes
+from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
+from portkey_migrate.inspection.storage.nfs import share_of, shares_of_pod
+from portkey_migrate.inspection.workloads.single_programs import why_single
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: Reading the inventory refuses `hostPath`. The claim of an `ephemeral` volume is deleted with its Pod.

@@ -7,10 +7,6 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
-from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, has_only_copies, nodes_of, on_lost_nodes, record_nodes
-from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
-from portkey_migrate.apps.storage.postgres import takes_writes
-from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, has_no_node, log_excerpts, problems_of
 from portkey_migrate.apps.workloads.slow_ends import with_known_end
 from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
 from portkey_migrate.core.cluster.workloads import (
@@ -29,6 +25,10 @@ from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, n
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import OnRollback, PodStart, Sharing, Step
 from portkey_migrate.core.text import count
+from portkey_migrate.inspection.nodes.node_liveness import allow_silent_node, has_only_copies, nodes_of, on_lost_nodes, record_nodes
+from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
+from portkey_migrate.inspection.storage.postgres import takes_writes
+from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain, has_no_node, log_excerpts, problems_of
 from portkey_migrate.systems.kube import kube_of
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
-from portkey_migrate.apps.workloads.in_containers import run_in
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import END_IS_KNOWN, CheckResult
 from portkey_migrate.core.text import duration
+from portkey_migrate.inspection.workloads.in_containers import run_in
 
 #: These programs get a signal only through a handler. Others can wait for it in a system call, which their status does not show.
 _NEEDS_A_HANDLER = re.compile(r"(ba|da|a)?sh|.*\.sh|python[\d.]*|sleep|tail")

@@ -6,8 +6,6 @@ import re
 from collections.abc import Iterator
 from itertools import pairwise
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.workloads.scaling import replicas_now
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -19,6 +17,8 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import CLUSTERS, ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: In the name of a setting: a login server whose keys are read at the start, or something that is awaited.

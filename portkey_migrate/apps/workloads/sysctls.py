@@ -6,12 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.nodes.k3s_servers import address_of
-from portkey_migrate.apps.nodes.talos_nodes import has_document, patch_lines, talos_nodes, talos_runs
 from portkey_migrate.apps.workloads.admission import spec_on_talos, starting_members
 from portkey_migrate.apps.workloads.node_demands import repelling_taints, selected_nodes
-from portkey_migrate.apps.workloads.pod_security import dotted, unsafe_sysctls
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN
@@ -23,6 +19,10 @@ from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, wors
 from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.nodes.k3s_servers import address_of
+from portkey_migrate.inspection.nodes.talos_nodes import has_document, patch_lines, talos_nodes, talos_runs
+from portkey_migrate.inspection.workloads.pod_security import dotted, unsafe_sysctls
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.documents import documents_of

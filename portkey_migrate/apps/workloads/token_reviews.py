@@ -5,10 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import cast
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import short_kind
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.assignment.token_logins import is_vault
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
@@ -17,6 +13,10 @@ from portkey_migrate.core.model import App
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok, warn, worst_of
 from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import short_kind
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.assignment.token_logins import is_vault
 
 
 @check(

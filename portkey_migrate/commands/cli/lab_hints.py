@@ -14,7 +14,7 @@ from portkey_migrate.core.text import as_in_a_plan
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Connections, Session
     from portkey_migrate.core.errors import MigrateError
-    from portkey_migrate.moves.engine.transitions import Outcome
+    from portkey_migrate.moves.control.transitions import Outcome
 
 
 class LabHints(NamedTuple):

@@ -30,7 +30,7 @@ from portkey_migrate.journal.read import Snapshot, history, load
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Options, Session, Viewer
     from portkey_migrate.core.model import Plan
-    from portkey_migrate.moves.engine.transitions import Outcome
+    from portkey_migrate.moves.control.transitions import Outcome
 
 
 class SharedOptions(NamedTuple):

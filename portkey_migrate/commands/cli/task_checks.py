@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from portkey_migrate.core.model import Entry, Task
 from portkey_migrate.moves import kinds, methods
-from portkey_migrate.moves.engine.entry_checks import checks_of
+from portkey_migrate.moves.subjects.entry_checks import checks_of
 
 
 def of_task(task: Entry | None) -> dict[str, Sequence[str]]:

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.commands.session.inspect import SIMULATION
+from portkey_migrate.commands.session.init import SIMULATION
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.plan import Plan, PlatformNames
@@ -93,7 +93,7 @@ def refusing_checks(error: dict[str, Any]) -> list[str]:
 
 
 # ---- the operator's own clusters ----
-# `migrate init` has described them for the lab (`commands/inspection/simulation.py`).
+# `migrate init` has described them for the lab (`planning/for_the_lab/simulation.py`).
 
 
 def own_world(state: Path | None) -> str:

@@ -17,7 +17,7 @@ _REPLAN = Command("migrate init --replan", "updates the plan, and keeps your edi
 class InitPage(NamedTuple):
     """`migrate init`: what its reader may not know about their home, and what was written.
 
-    `result`: see `commands/session/inspect.py`.
+    `result`: see `commands/session/init.py`.
     """
 
     result: Any

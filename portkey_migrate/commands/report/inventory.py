@@ -22,7 +22,7 @@ Row = tuple[str, str, str]
 class InventoryPage(NamedTuple):
     """`migrate inventory`: where each object of K3s belongs, and what blocks each app.
 
-    `content`: see `commands/inspection/overview.py`.
+    `content`: see `planning/k3s/overview.py`.
     """
 
     content: Mapping[str, Any]

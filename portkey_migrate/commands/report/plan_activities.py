@@ -23,7 +23,7 @@ class _Row:
 
 
 def activities(view: Any, switchover: Rule) -> Table:
-    """`view`: see `moves/engine/preview.py`. `switchover` is drawn before the step that lets users write on Talos."""
+    """`view`: see `moves/control/preview.py`. `switchover` is drawn before the step that lets users write on Talos."""
     rows: list[_Row | Rule] = []
     for line, item in zip(view.lines, view.items, strict=True):
         if line.switchover and switchover not in rows:

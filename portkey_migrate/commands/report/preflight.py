@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.doctor import Doctor
 from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
-from portkey_migrate.commands.report.plan_faults import Faults
+from portkey_migrate.commands.report.lint import Faults
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, arguments

@@ -13,7 +13,7 @@ from portkey_migrate.core.text import listed
 
 
 class RollbackDryRun(NamedTuple):
-    """`moves/rollback/dry_run.py` describes the fields."""
+    """`moves/control/rollback_dry_run.py` describes the fields."""
 
     runbooks: RollbackRunbooks
     refusals: Sequence[MigrateError] = ()

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from portkey_migrate.apps.gitops.repository import Checkout
-from portkey_migrate.apps.storage.helper_pods import HelperPods
+from portkey_migrate.apps.pods.helper_pods import HelperPods
 from portkey_migrate.commands.session import end_of_k3s
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.core.cluster.context import Context, context_without_journal
@@ -25,7 +25,7 @@ from portkey_migrate.data.databases.servers import Databases
 from portkey_migrate.data.exports.repository import Exports
 from portkey_migrate.journal.rows import Pin
 from portkey_migrate.machines.talos import steps as talos_steps
-from portkey_migrate.moves.engine.clusters import SIDES, Pins
+from portkey_migrate.moves.control.clusters import SIDES, Pins
 from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.systems.ceph import Ceph
 from portkey_migrate.systems.k3s.hosts import Hosts, over_guest_agent, over_ssh

@@ -15,16 +15,15 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
-from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
 from portkey_migrate.commands.report.repair import COMMAND as REPAIR
 from portkey_migrate.commands.session import notifications
 from portkey_migrate.commands.session.connections import Connections, environment
 from portkey_migrate.commands.session.end_of_k3s import is_finished
-from portkey_migrate.commands.session.needed_calls import privileges_of
 from portkey_migrate.commands.session.other_migrations import other_migration_in
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.commands.session.repair import unrepaired_workloads
+from portkey_migrate.commands.session.roles import privileges_of
 from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
 from portkey_migrate.core.hints import Fix, Hint
@@ -36,6 +35,7 @@ from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import count, listed, shell_line, shell_word
 from portkey_migrate.data.exports.repository import EXPORTS, Exports, is_supported, least_version
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.machines.proxmox.checks import missing_privileges

@@ -8,14 +8,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from portkey_migrate.apps.gitops.takeover import not_from_git
-from portkey_migrate.apps.images import is_still_pinned
 from portkey_migrate.apps.local_time.copies import added_for_the_zone
 from portkey_migrate.apps.objects.temporary import LABEL
 from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.terminal import Terminal
-from portkey_migrate.commands.report.ending import AppAtTheEnd, Ending, Listed
-from portkey_migrate.commands.session import git_files, talos_files
+from portkey_migrate.commands.report.finish import AppAtTheEnd, Ending, Listed
+from portkey_migrate.commands.session import git, talos
 from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.end_of_k3s import finish_has_begun, is_finished
 from portkey_migrate.core.cluster.context import Context
@@ -31,22 +30,23 @@ from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.data.relocation.ending import OLD_FOLDER, directories_that_stay, removal_of
 from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.data.volumes.retention import RestorePolicy
+from portkey_migrate.inspection.workloads.images import is_still_pinned
 from portkey_migrate.journal import file, outages, state_files
 from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.journal.way_back import K3s, Way, way_back
 from portkey_migrate.moves.comparison import Record, compare
-from portkey_migrate.moves.engine.questions import ask
-from portkey_migrate.moves.engine.transitions import Outcome, Transitions
+from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.finish.discovery import kept_files, retained_volumes, sent_steps, stores
-from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES
 from portkey_migrate.moves.finish.losses import losses_of
 from portkey_migrate.moves.finish.not_copied import left_behind
-from portkey_migrate.moves.finish.recipe import DISKS, refs_of
 from portkey_migrate.moves.finish.single_copies import single_copies
 from portkey_migrate.moves.kinds import last_server
+from portkey_migrate.moves.questions.questions import ask
 from portkey_migrate.moves.rebuild.page import read_rebuild
+from portkey_migrate.moves.recipes.finish import DISKS, refs_of
+from portkey_migrate.moves.recipes.leftovers import EMPTY_NAMESPACE, KEPT_FILES
 from portkey_migrate.moves.rollback.k3s_disks import k3s_disk_of
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
 from portkey_migrate.moves.state_machines.phase import CLOSED
@@ -144,7 +144,7 @@ class Finisher:
         """Addresses move after the last `migrate git`, so its page is written again. That of a rehearsal stays out of the owner's folder."""
         home = Path(self.plan.home) if self.connections.name == "real" else self.state
         try:
-            page = git_files.write_rebuild(read_rebuild(self.subjects.phase_context(FINISH_TASK)), home)
+            page = git.write_rebuild(read_rebuild(self.subjects.phase_context(FINISH_TASK)), home)
         except MigrateError as error:
             return [f"Warning: {error.what}. Before you delete {self.state}, run: migrate git"]
         advice = f"To be able to rebuild Talos, commit {page.local(page.folder)}, and read its README.md today."
@@ -153,7 +153,7 @@ class Finisher:
     def _write_talos_files(self) -> list[str]:
         """Returns the lines for the operator. The migration is finished also if the files cannot be written."""
         try:
-            page = talos_files.write(self.subjects, self.connections, self.state)
+            page = talos.write(self.subjects, self.connections, self.state)
         except MigrateError as error:
             return [f"Warning: {error.what}. Before you delete {self.state}, run: migrate talos"]
         return [*(f"Warning: {note}." for note in page.notes), f"How to add and upgrade machines: {page.readme}"] if page is not None else []

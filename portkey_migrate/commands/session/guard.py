@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.apps.fence import Fence, close_fence
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.health import UNHEALTHY, objects_are_healthy, subject_of_the_platform
-from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of, runs_only_on_k3s
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.commands.report.team import messages
@@ -25,8 +25,8 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import guard_file, lock, outages
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
 from portkey_migrate.moves.comparison import Record, answer, compare
-from portkey_migrate.moves.engine.waiting import repeat_until_final
 from portkey_migrate.moves.rollback.waivers import command_after_rollback_by_hand
+from portkey_migrate.moves.subjects.waiting import repeat_until_final
 from portkey_migrate.moves.triggers.refresh import find_outdated
 from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.answers.record import Severity

@@ -41,8 +41,8 @@ from portkey_migrate.journal import outages, state_files
 from portkey_migrate.journal.rows import Transition, recorded_method
 from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.moves import kinds
-from portkey_migrate.moves.engine.waiting import holding
 from portkey_migrate.moves.kinds import last_server
+from portkey_migrate.moves.subjects.waiting import holding
 from portkey_migrate.systems.kube.journal_secrets import JournalSecrets
 from portkey_migrate.systems.kube.lease import DURATION, Lease, LeaseApi
 
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from portkey_migrate.core.events import EventHandler
     from portkey_migrate.core.ports import Ports
     from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.engine.clusters import Connected
+    from portkey_migrate.moves.control.clusters import Connected
     from portkey_migrate.systems.kube.api import Kube
 
 RENEW_INTERVAL = 10.0

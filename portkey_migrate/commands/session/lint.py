@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.plan_faults import Faults
+from portkey_migrate.commands.report.lint import Faults
 from portkey_migrate.core.model import Plan, aliases, products
 from portkey_migrate.core.model.tasks import method_text
 from portkey_migrate.core.model.versions import newer_than_has_run

@@ -13,7 +13,6 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING
 from zoneinfo import ZoneInfo
 
-from portkey_migrate.apps.assignment.pods import interrupted_apps
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
 from portkey_migrate.core import events
@@ -22,6 +21,7 @@ from portkey_migrate.core.events import Event
 from portkey_migrate.core.findings import accepts
 from portkey_migrate.core.model import AppInventory, Plan
 from portkey_migrate.core.model.findings import Finding
+from portkey_migrate.inspection.assignment.pods import interrupted_apps
 from portkey_migrate.machines.nodes import Cordon
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.kinds import NODE, lifecycle
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from portkey_migrate.commands.session.prompts import Prompt
     from portkey_migrate.core.events import EventHandler
     from portkey_migrate.core.ports import Clock
-    from portkey_migrate.moves.engine.subjects import Subjects
+    from portkey_migrate.moves.subjects.subjects import Subjects
     from portkey_migrate.systems.messenger import Messenger, Unsent
 
 #: An operator who is at the terminal answers within this number of seconds, and needs no message.

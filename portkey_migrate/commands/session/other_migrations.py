@@ -16,7 +16,7 @@ from portkey_migrate.core.model import CLUSTERS
 
 if TYPE_CHECKING:
     from portkey_migrate.core.ports import Clock
-    from portkey_migrate.moves.engine.clusters import Connected
+    from portkey_migrate.moves.control.clusters import Connected
     from portkey_migrate.systems.kube.api import Kube
     from portkey_migrate.systems.kube.lease import Lease
 

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.core.errors import NoPlan, PlanInvalid
 from portkey_migrate.core.model import NEW_NODE, Plan
 from portkey_migrate.core.model.relocation import RELOCATE

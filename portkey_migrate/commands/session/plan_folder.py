@@ -9,14 +9,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from portkey_migrate.commands.inspection.answers import Choices
-from portkey_migrate.commands.replanning.parts import plain_text
-from portkey_migrate.commands.session import git_files
+from portkey_migrate.commands.session import git
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.home import SHARED, phase_files, shared_file
 from portkey_migrate.journal import state_files
+from portkey_migrate.planning.answers import Choices
+from portkey_migrate.planning.replanning.parts import plain_text
 
 #: In `state/`: the files that `migrate init` has last proposed. What differs from them is the owner's.
 PROPOSAL = "proposal.json"
@@ -44,7 +44,7 @@ def write_new(folder: Path, texts: Mapping[str, str]) -> tuple[list[str], list[s
     new.mkdir()
     for path, text in texts.items():
         place = new / Path(path).name if path.startswith("phases/") else folder / path
-        if place.exists() and not git_files.is_ours(place):
+        if place.exists() and not git.is_ours(place):
             kept.append(path)
             continue
         place.parent.mkdir(parents=True, exist_ok=True)

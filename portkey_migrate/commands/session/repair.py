@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject, Manifest, Repair
-from portkey_migrate.apps.platform.shared_deployers import objects_of
 from portkey_migrate.commands.report.repair import COMMAND, Findings, Place, Setting
 from portkey_migrate.commands.session.connections import environment
 from portkey_migrate.commands.session.plan_files import load_plan
@@ -26,6 +25,7 @@ from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import CLUSTERS, AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.platform.shared_deployers import objects_of
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.moves import kinds

@@ -9,17 +9,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from portkey_migrate.commands.inspection import schematics
-from portkey_migrate.commands.inspection.files import files
-from portkey_migrate.commands.inspection.home import Home, summary
-from portkey_migrate.commands.replanning import under_way
-from portkey_migrate.commands.replanning.differences import Difference, differences
-from portkey_migrate.commands.replanning.drafts import Draft
-from portkey_migrate.commands.replanning.phase_texts import with_phases
-from portkey_migrate.commands.replanning.versions import Version, Versions
-from portkey_migrate.commands.session import inspect, plan_folder, session
+from portkey_migrate.commands.session import init, plan_folder, session
 from portkey_migrate.commands.session.connections import Connections
-from portkey_migrate.commands.session.inspect_machines import Unread, unread_machines, with_facts
+from portkey_migrate.commands.session.init_machines import Unread, unread_machines, with_facts
 from portkey_migrate.commands.session.plan_files import load_draft
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.core.cluster.context import Context
@@ -34,6 +26,14 @@ from portkey_migrate.moves import kinds
 from portkey_migrate.moves.order.proof import prove, read_needs
 from portkey_migrate.moves.order.remedies import Obstacle
 from portkey_migrate.moves.state_machines.phase import CLOSED, SOAKING
+from portkey_migrate.planning.files.files import files
+from portkey_migrate.planning.home import Home, summary
+from portkey_migrate.planning.replanning import under_way
+from portkey_migrate.planning.replanning.differences import Difference, differences
+from portkey_migrate.planning.replanning.drafts import Draft
+from portkey_migrate.planning.replanning.phase_texts import with_phases
+from portkey_migrate.planning.replanning.versions import Version, Versions
+from portkey_migrate.planning.talos import schematics
 from portkey_migrate.systems.talos.schematics import upload_lines
 
 
@@ -53,9 +53,9 @@ class Replanned(NamedTuple):
     unread: Unread | None
 
 
-def replan(folder: Path, state: Path, options: Options, request: inspect.Request, *, is_dry_run: bool, progress: Callable[[str], None]) -> Replanned:
+def replan(folder: Path, state: Path, options: Options, request: init.Request, *, is_dry_run: bool, progress: Callable[[str], None]) -> Replanned:
     """The lock keeps each other command from beginning something meanwhile."""
-    connections = inspect.connect(request, folder, options)
+    connections = init.connect(request, folder, options)
     ports = connections.ports
     state_files.make_folder(state)
     with lock.held(state, Holder(ports.ids.who(), ports.ids.host(), ports.ids.pid(), ports.clock.now())):
@@ -68,7 +68,7 @@ class _Replanning:
     folder: Path
     state: Path
     options: Options
-    request: inspect.Request
+    request: init.Request
     connections: Connections
     progress: Callable[[str], None]
 
@@ -89,7 +89,7 @@ class _Replanning:
             self._write(home, versions, draft.version, proposed)
         has_new_schematic = any(change["place"] in schematics.files(home) for change in changes) if home.converted else False
         return Replanned(
-            read=inspect.sentence_about(home),
+            read=init.sentence_about(home),
             changes=changes,
             kept=draft.kept,
             obstacles=obstacles,
@@ -116,9 +116,9 @@ class _Replanning:
         if versions.is_under_way and (request.retired or request.overlays or request.strategy not in ("", _strategy(plan))):
             what = "the migration is under way, so its strategy and its machines stay as they are"
             raise Refused(what, why=f"it has begun with {listed(sorted(versions.begun))}", hint="migrate init --replan")
-        home = inspect.read_home(replace(request, strategy=request.strategy or _strategy(plan)), self.connections, self.state)
+        home = init.read_home(replace(request, strategy=request.strategy or _strategy(plan)), self.connections, self.state)
         names = [machine.name for machine in home.machines]
-        seen = (inspect.load_seen(self.state) or {}).get("machines", names)
+        seen = (init.load_seen(self.state) or {}).get("machines", names)
         converts = bool(plan.nodes) and home.target is None
         retired = [name for name in names if converts and name in seen and name not in plan.nodes]
         boards = {name: node.board for name, node in plan.nodes.items() if node.board and name in names}
@@ -127,7 +127,7 @@ class _Replanning:
             home = replace(home, answers=answers, target=None if plan.nodes else home.target)
             return with_facts(home, self.connections, self.progress) if any(app.name not in plan.apps for app in home.apps) else home
         home = replace(home, answers=answers, retired=[*dict.fromkeys([*retired, *home.retired])], overlays={**boards, **home.overlays})
-        return inspect.with_machines(home, self.connections, [*request.command(self.options), "--replan"], self.progress)
+        return init.with_machines(home, self.connections, [*request.command(self.options), "--replan"], self.progress)
 
     def _choose(self, home: Home, plan: Plan, versions: Versions, proposed: Version) -> tuple[Draft, list[Obstacle]]:
         """The new plan, and the obstacle of its order. An order that the owner has made or begun stays unless only the proposed one works."""
@@ -137,7 +137,7 @@ class _Replanning:
             raise Refused("an evening that has begun takes no further app", why=why, hint="migrate rollback all")
         with_own_order = Draft(versions, proposed, new_apps, keeps_order=True)
         if not versions.is_under_way and not (versions.has_own_order and _has_same_frame(plan, home, has_new_apps=bool(new_apps))):
-            return Draft(versions, proposed, (), keeps_order=False), inspect.obstacles(home, self.connections)
+            return Draft(versions, proposed, (), keeps_order=False), init.obstacles(home, self.connections)
         self.progress("Checking the order")
         obstacle = self._obstacle(with_own_order)
         if not obstacle or (versions.is_under_way and not self._can_reorder(plan, versions)):
@@ -197,10 +197,10 @@ class _Replanning:
     def _write(self, home: Home, versions: Versions, new: Version, proposed: Version) -> None:
         if new.texts != versions.owners.texts:
             plan_folder.replace_plan(self.folder, self.state, versions.owners.texts, new.texts)
-        inspect.remember(home, self.connections, self.request)
+        init.remember(home, self.connections, self.request)
         if home.answers and not versions.is_under_way:
             plan_folder.save_proposal(self.state, plan_folder.Proposal(proposed.texts, home.answers.choices))
-            inspect.save(self.state, home, summary(home))
+            init.save(self.state, home, summary(home))
 
 
 def _has_begun(subject: Subject, journal: ReadOnlyJournal) -> bool:

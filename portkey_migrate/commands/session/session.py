@@ -26,7 +26,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapshots, refuse_during_restore
 from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
-from portkey_migrate.commands.session.trial import Trial, with_proposal
+from portkey_migrate.commands.session.try_app import Trial, with_proposal
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
 from portkey_migrate.core import events
 from portkey_migrate.core.cluster.shared_context import SharedReads
@@ -39,24 +39,24 @@ from portkey_migrate.core.ports import Clock, Ports
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.journal import formats, hmac_keys, outages, seal, state_files
 from portkey_migrate.journal.rows import Subject
+from portkey_migrate.moves.control.clusters import Clusters
+from portkey_migrate.moves.control.phases import Phases
+from portkey_migrate.moves.control.repeated_warnings import RepeatedWarnings
+from portkey_migrate.moves.control.rollback_dry_run import Outlook, look_ahead
+from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
-from portkey_migrate.moves.engine.clusters import Clusters
-from portkey_migrate.moves.engine.phases import Phases
-from portkey_migrate.moves.engine.repeated_warnings import RepeatedWarnings
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.lost_computer.write_ahead import WriteAhead
 from portkey_migrate.moves.readiness.blockers import stranded_apps
-from portkey_migrate.moves.rollback.dry_run import Outlook, look_ahead
 from portkey_migrate.moves.rollback.waivers import Waiver, offer_without_talos
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.triggers.refresh import Refresh, find_outdated
 from portkey_migrate.moves.triggers.without_steps import Adopt, Forget
 from portkey_migrate.systems.local import log
 
 if TYPE_CHECKING:
-    from portkey_migrate.commands.report.ending import Ending
+    from portkey_migrate.commands.report.finish import Ending
     from portkey_migrate.commands.session.leases import Leases
     from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
     from portkey_migrate.journal.writer import Journal

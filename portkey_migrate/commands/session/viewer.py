@@ -9,8 +9,6 @@ from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.gitops.engine import folder_request
 from portkey_migrate.apps.gitops.folder import TalosFolder
 from portkey_migrate.apps.gitops.takeover import engine_of
@@ -25,23 +23,25 @@ from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.steps import Step
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.engine import preview
-from portkey_migrate.moves.engine.entry_checks import remaining_checks, run_checks
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.engine.transitions import Transitions
+from portkey_migrate.moves.checks.all_machines import checks_of_all_machines, not_checked
+from portkey_migrate.moves.checks.whole_plan import ends_k3s
+from portkey_migrate.moves.control import preview
+from portkey_migrate.moves.control.transitions import Transitions
 from portkey_migrate.moves.kinds import entry_checks, lifecycle
 from portkey_migrate.moves.order.proof import prove
-from portkey_migrate.moves.readiness.all_machines import checks_of_all_machines, not_checked
 from portkey_migrate.moves.readiness.blockers import blockers, refusal
-from portkey_migrate.moves.readiness.whole_plan import ends_k3s
 from portkey_migrate.moves.rebuild.page import Rebuild, read_rebuild
 from portkey_migrate.moves.rollback import written
+from portkey_migrate.moves.subjects.entry_checks import remaining_checks, run_checks
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.triggers.forward import rules_ahead
 
 if TYPE_CHECKING:
-    from portkey_migrate.commands.report.ending import Ending
+    from portkey_migrate.commands.report.finish import Ending
 
 
 @dataclass

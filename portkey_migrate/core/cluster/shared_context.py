@@ -19,7 +19,7 @@ from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.core.ports import System
 
 _CLUSTERS = ("source", "target")
-#: The name under which a context remembers all objects of a side (`apps/assignment/objects.py`).
+#: The name under which a context remembers all objects of a side (`inspection/assignment/objects.py`).
 OBJECTS_OF = "objects of the {}"
 _NOT_LISTED = ("Operation", "Drain", "Relay", "Template", "ClaimUsers", "VolumePlace", "Ownership")  # parts of other objects
 _TOO_LARGE_TO_LIST = ("CustomResourceDefinition",)  # the schemas of an operator have megabytes

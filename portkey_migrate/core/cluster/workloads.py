@@ -50,6 +50,8 @@ WORKLOADS: Mapping[str, WorkloadKind] = {
 }
 #: The kinds of Kubernetes itself. An app without `members` in the plan has all of them.
 BUILT_IN = ("Deployment", "StatefulSet", "DaemonSet", "CronJob")
+#: Each of these with the path of its Pod template.
+TEMPLATES = {kind: WORKLOADS[kind].template for kind in BUILT_IN}
 #: The kinds whose Pods name them as their owner, whatever labels they have.
 OWNERS = ("Deployment", "StatefulSet", "DaemonSet")
 #: For each of them: a label that its Pods keep after they were orphaned, and the number of suffixes in their names.

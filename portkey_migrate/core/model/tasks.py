@@ -10,6 +10,7 @@ from portkey_migrate.core.model.changes import Side
 
 #: What a command can contain, for example `{target}`: the contexts of both clusters, the operator's Git checkout, and the folder with phases/.
 PLACEHOLDERS = ("source", "target", "repo", "plan")
+IN_THE_PLAN = "{plan}/"
 #: In the snapshot commands of an app: a name that is unique for each move.
 MOVE = "move"
 #: Other text in braces, such as JSON or a template of kubectl (`{range .items[*]}…{end}`), is not a placeholder.

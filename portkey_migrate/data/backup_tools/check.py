@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from datetime import timedelta
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import Object, read_cluster
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
@@ -23,6 +22,7 @@ from portkey_migrate.data.backup_tools.on_talos import skipped_by_velero
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL, ONLY_READ, coverage_by_claim, unread_kinds
 from portkey_migrate.data.backup_tools.volsync import coverage_by
 from portkey_migrate.data.backups import of_each_backup
+from portkey_migrate.inspection.assignment.objects import Object, read_cluster
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _NONE_FOUND = f"no backup by {ANY_TOOL} was found"

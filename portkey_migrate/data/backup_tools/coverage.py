@@ -7,9 +7,10 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
-from portkey_migrate.apps.storage.volsync import scheduled_runs, seconds
+from portkey_migrate.apps.volsync import seconds
 from portkey_migrate.core.model import value_at
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
+from portkey_migrate.inspection.storage.schedules import scheduled_runs
 from portkey_migrate.systems.kube.clients import Client
 
 _WITHOUT_SCHEDULE = timedelta(days=2)

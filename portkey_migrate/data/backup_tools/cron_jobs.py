@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.backup_tools.coverage import Coverage, Tool
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object
 
 _FOR_BACKUPS = re.compile("backup|dump|restic|borg|kopia")
 _COMMON_WORDS = frozenset({"backup", "backups", "config", "data", "db", "pvc"})

@@ -5,9 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import count
 
-from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object, labels_of
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.storage.longhorn import DRIVER
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -15,6 +12,9 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage, Tool, time_at
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, labels_of
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.storage.longhorn import DRIVER
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _VOLUME = "Volume.longhorn.io"

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of, labels_of, read_cluster
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
+from portkey_migrate.inspection.assignment.objects import CLAIM, annotations_of, labels_of, read_cluster
 
 
 def skipped_by_velero(context: Context) -> Iterator[CheckResult]:

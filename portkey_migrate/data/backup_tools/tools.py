@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from itertools import chain
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.data.backup_tools.coverage import Coverage, Tool
 from portkey_migrate.data.backup_tools.cron_jobs import CRON_JOBS
 from portkey_migrate.data.backup_tools.longhorn import LONGHORN
 from portkey_migrate.data.backup_tools.velero import VELERO
 from portkey_migrate.data.backup_tools.volsync import VOLSYNC
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 
 #: A move neither starts their backups nor continues them on Talos.
 ONLY_READ = (LONGHORN, VELERO, CRON_JOBS)

@@ -7,11 +7,11 @@ from fnmatch import fnmatchcase
 from itertools import chain
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object, labels_of
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage, Tool, time_at
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, labels_of
 from portkey_migrate.systems.kube.clients import VELERO_CLI
 
 _BACKUP = "Backup.velero.io"

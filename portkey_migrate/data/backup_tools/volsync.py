@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.backup_tools.coverage import Coverage, Tool, time_at
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 
 
 def coverage_by(source: Object) -> Coverage:

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import ClassVar
 
-from portkey_migrate.apps.storage import postgres
 from portkey_migrate.apps.workloads.scaling import Suspend
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -19,6 +18,7 @@ from portkey_migrate.core.model.results import CheckResult, block, first_problem
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.data.cloudnative_pg.room import trial_pod
 from portkey_migrate.data.cloudnative_pg.system import ADMISSION, DONE, PROMOTION, RELEASE, REPLICA, SHUTDOWN, ref_of
+from portkey_migrate.inspection.storage import postgres
 from portkey_migrate.traffic.relays.objects import to_service
 from portkey_migrate.traffic.relays.policies import admit_relay
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService

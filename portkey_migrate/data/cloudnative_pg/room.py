@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from portkey_migrate.apps.storage.helper_pods import PAUSE, HelperPods, failure_of_pod, part, trial
-from portkey_migrate.apps.storage.postgres import Object
-from portkey_migrate.apps.workloads.pod_problems import why_it_waits
+from portkey_migrate.apps.pods.helper_pods import PAUSE, HelperPods, failure_of_pod, part, trial
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class, own_name
 from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.model import Change, Fields, Ref, value_at
 from portkey_migrate.core.sizes import MIB
+from portkey_migrate.inspection.storage.postgres import Object
+from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
 
 _PATIENCE = 240.0  # seconds; the node may have to pull the image of PostgreSQL, which the replica needs anyway
 _LOG = 64 * MIB  # bytes of the write-ahead log that a new replica has at least

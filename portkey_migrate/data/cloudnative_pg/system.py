@@ -20,9 +20,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import count
 
-from portkey_migrate.apps.storage import postgres
-from portkey_migrate.apps.storage.helper_pods import HelperPods, part
-from portkey_migrate.apps.storage.postgres import CONTAINER, FOLLOWS, OF_CLUSTER, PAUSED, REFUSES_CLIENTS, SYSTEM, Object
+from portkey_migrate.apps.pods.helper_pods import HelperPods, part
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, REPLICA_LABEL, is_owned
 from portkey_migrate.core.errors import Conflict, SendRefused, Unreachable
@@ -31,6 +29,8 @@ from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, RunCommand, System
 from portkey_migrate.core.text import visible
 from portkey_migrate.data.cloudnative_pg.room import RoomTrial, trial_pod
+from portkey_migrate.inspection.storage import postgres
+from portkey_migrate.inspection.storage.postgres import CONTAINER, FOLLOWS, OF_CLUSTER, PAUSED, REFUSES_CLIENTS, SYSTEM, Object
 from portkey_migrate.systems.output import parsing
 
 REPLICA, PROMOTION, ADMISSION, SHUTDOWN, RELEASE = "Replica", "Promotion", "Admission", "Shutdown", "Release"

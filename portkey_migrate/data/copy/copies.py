@@ -22,9 +22,8 @@ from http import HTTPStatus
 from typing import Any, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
-from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.storage.helper_pods import COPY_PORT, OWNERS, PAUSE, HelperPods, failure_of_pod, part
-from portkey_migrate.apps.storage.helper_starts import is_overdue, is_pending
+from portkey_migrate.apps.pods.helper_pods import COPY_PORT, OWNERS, PAUSE, HelperPods, failure_of_pod, part
+from portkey_migrate.apps.pods.helper_starts import is_overdue, is_pending
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
@@ -39,6 +38,7 @@ from portkey_migrate.data.copy.copy_pods import CONTAINER, IS_FIRST, REQUEST_FIE
 from portkey_migrate.data.copy.kept_place import KeptPlace, kept_place, wanted_claim
 from portkey_migrate.data.copy.store import CLAIM, Store, store_of
 from portkey_migrate.data.copy.volume_copy import program_files
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
 
 SYSTEM, PASS, HELPERS, SENDER, RECEIVER, PULL = "copies", "Pass", "Helpers", "Sender", "Receiver", "Pull"
 #: The names of the passes. `again` catches up before the app is stopped, `timed` shows how long the last one takes, and `last` is the downtime.

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.storage.helper_pods import DEADLINE, placed
+from portkey_migrate.apps.pods.helper_pods import DEADLINE, placed
 from portkey_migrate.core.cluster.names import COPY_LABEL, FENCE, MADE_BY, WITHOUT_HELPER_PODS
 from portkey_migrate.core.model import Fields, escape_key, unflatten, value_at
 from portkey_migrate.data.copy.kept_place import REQUIRED, KeptPlace, wanted_claim

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.apps.storage.attachments import place_on_talos
+from portkey_migrate.apps.pods.attachments import place_on_talos
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, ok

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
-from portkey_migrate.apps.storage.helper_starts import PendingPod
+from portkey_migrate.apps.pods.helper_starts import PendingPod
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Fields, kept_files
 from portkey_migrate.data.copy.copies import LAST, PASS, RESTORE, SYSTEM, Pass, copies_of

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.storage.attachments import nodes_for_claim, place_on_k3s, place_on_talos
-from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, is_for_one_pod, may_be_anywhere, node_of_app
-from portkey_migrate.apps.storage.helper_starts import pending_pod
+from portkey_migrate.apps.pods.attachments import nodes_for_claim, place_on_k3s, place_on_talos
+from portkey_migrate.apps.pods.helper_pods import OWNERS, PATIENCE, is_for_one_pod, may_be_anywhere, node_of_app
+from portkey_migrate.apps.pods.helper_starts import pending_pod
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image

@@ -10,8 +10,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.apps.storage.helper_pods import OWNERS
-from portkey_migrate.apps.storage.nfs import share_of
+from portkey_migrate.apps.pods.helper_pods import OWNERS
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.workloads import pod_spec
@@ -21,6 +20,7 @@ from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.copy.kept_place import NO_STORE
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
+from portkey_migrate.inspection.storage.nfs import share_of
 from portkey_migrate.systems.kube.claims import refusal_of_claim
 from portkey_migrate.systems.kube.quantities import value_of
 

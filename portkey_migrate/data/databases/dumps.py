@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Sequence
 from typing import ClassVar
 
-from portkey_migrate.apps.storage.helper_pods import trial
+from portkey_migrate.apps.pods.helper_pods import trial
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.programs import running_programs

@@ -12,8 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any, cast
 
-from portkey_migrate.apps.assignment.reading import refuse
-from portkey_migrate.apps.storage.helper_pods import HelperPods, failure_of_pod, part
+from portkey_migrate.apps.pods.helper_pods import HelperPods, failure_of_pod, part
 from portkey_migrate.apps.workloads.members import Workload
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.programs import Program, running_programs
@@ -24,6 +23,7 @@ from portkey_migrate.core.ports import RunAttended, System
 from portkey_migrate.core.syncing import sync_file
 from portkey_migrate.core.text import visible
 from portkey_migrate.data.databases.database_scripts import END_MARKS, Action, command
+from portkey_migrate.inspection.assignment.reading import refuse
 from portkey_migrate.systems.local.credential_files import require_private
 from portkey_migrate.systems.output import not_understood, parsing
 

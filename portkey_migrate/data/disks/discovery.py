@@ -7,14 +7,6 @@ from dataclasses import replace
 from itertools import dropwhile
 from pathlib import PurePosixPath
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import CONTROLLERS, annotations_of, labels_of
-from portkey_migrate.apps.assignment.reading import refuse
-from portkey_migrate.apps.nodes.k3s_servers import address_of
-from portkey_migrate.apps.nodes.machine_data import NFS, MachineData
-from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.storage.nfs import overlap, share_of
-from portkey_migrate.apps.storage.ways import Ways, local_path
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Unreachable
@@ -26,6 +18,14 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.ways import DISK
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.node_folders import way_to_copy
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import CONTROLLERS, annotations_of, labels_of
+from portkey_migrate.inspection.assignment.reading import refuse
+from portkey_migrate.inspection.nodes.k3s_servers import address_of
+from portkey_migrate.inspection.nodes.machine_data import NFS, MachineData
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
+from portkey_migrate.inspection.storage.nfs import overlap, share_of
+from portkey_migrate.inspection.storage.ways import Ways, local_path
 from portkey_migrate.systems.k3s.hardware import is_needed_by_system
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.mounts import Location, locate

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.nodes.placement import Place
 from portkey_migrate.apps.workloads.admission import running_spec, starting_members
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
@@ -20,6 +18,8 @@ from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.data.disks.discovery import read_location
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
+from portkey_migrate.inspection.nodes.placement import Place
 from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.existing_volumes import EXISTING_VOLUME
 

@@ -5,9 +5,6 @@ from __future__ import annotations
 import platform
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.network.routes import covers
-from portkey_migrate.apps.nodes.k3s_servers import address_of as machine_address
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
@@ -18,6 +15,9 @@ from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, lis
 from portkey_migrate.data.downtime import estimate
 from portkey_migrate.data.exports.repository import EXPORTS, LAST, OBJECTS, exports_of
 from portkey_migrate.data.exports.steps import BackUpVolume
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.network.routes import covers
+from portkey_migrate.inspection.nodes.k3s_servers import address_of as machine_address
 from portkey_migrate.systems.talos.private_folder import private_copy_command
 from portkey_migrate.traffic.external_dns import host_names
 

@@ -20,8 +20,8 @@ from datetime import datetime
 from typing import Any, Final, TypedDict, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
-from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PAUSE, HelperPods, failure_of_pod, part, placed
-from portkey_migrate.apps.storage.helper_starts import is_overdue
+from portkey_migrate.apps.pods.helper_pods import EXPORT_LABEL, PAUSE, HelperPods, failure_of_pod, part, placed
+from portkey_migrate.apps.pods.helper_starts import is_overdue
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.storage.helper_pods import PATIENCE, may_be_anywhere, node_of_app, place_of_app
-from portkey_migrate.apps.storage.helper_starts import pending_pod
+from portkey_migrate.apps.pods.helper_pods import PATIENCE, may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.apps.pods.helper_starts import pending_pod
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import EXPORT_IMAGE, helper_image

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from importlib.resources import files
 
-from portkey_migrate.apps.assignment.pods import apps_of_pod
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.findings import accepts, judged
@@ -17,6 +16,7 @@ from portkey_migrate.data.memory.recognition import CACHE, DATA
 from portkey_migrate.data.memory.servers import Loss, Server
 from portkey_migrate.data.pod_files import rules
 from portkey_migrate.data.pod_files.containers import Container, is_within
+from portkey_migrate.inspection.assignment.pods import apps_of_pod
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _MANUAL = "docs/reference/pod-files.md#redis-and-valkey"

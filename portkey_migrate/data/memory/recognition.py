@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.core.cluster.programs import Program
 from portkey_migrate.data.pod_files.containers import is_within
+from portkey_migrate.inspection.assignment.assignment import Assignment
 
 CACHE = "cache"
 DATA = "data"

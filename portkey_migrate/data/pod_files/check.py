@@ -9,7 +9,6 @@ from functools import partial
 from posixpath import basename, dirname
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.pods import apps_of_pod, is_unassigned
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
@@ -27,6 +26,7 @@ from portkey_migrate.data.memory.recognition import CACHE, DATA, is_server
 from portkey_migrate.data.memory.servers import Server, ask_server
 from portkey_migrate.data.pod_files import rules
 from portkey_migrate.data.pod_files.containers import OWN_FILES, Container, containers_of, is_within
+from portkey_migrate.inspection.assignment.pods import apps_of_pod, is_unassigned
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _SHOWN = 6

@@ -7,8 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.storage.volsync import replication_sources
+from portkey_migrate.apps.volsync import replication_sources
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.cluster.workloads import claims_of_pods, wanted_pods
@@ -20,6 +19,7 @@ from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.model.relocation import BackupCache, Destination, LocalVolume, Page, Relocation
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.claims import CLAIM
+from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.systems.kube import claim_users
 from portkey_migrate.systems.kube.volume_place import place_of
 

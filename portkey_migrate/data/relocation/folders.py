@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from dataclasses import field, replace
 from typing import Any, ClassVar, Literal, NamedTuple
 
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, own_name
 from portkey_migrate.core.errors import Blocked
@@ -20,6 +19,7 @@ from portkey_migrate.core.model.results import CheckResult, not_yet
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.relocation.discovery import relocation_of
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems.kube.volume_place import place_of
 
 Object = Mapping[str, Any]

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.nodes.machine_data import Lister, data_folders
-from portkey_migrate.apps.nodes.on_talos import HOSTNAME
-from portkey_migrate.apps.nodes.placement import device_of
-from portkey_migrate.apps.storage.folder_access import FolderAccesses
 from portkey_migrate.core.cluster.drained_pods import controller_of
 from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
 from portkey_migrate.data.volumes.separate_copies import is_agent_above
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.nodes.machine_data import Lister, data_folders
+from portkey_migrate.inspection.nodes.on_talos import HOSTNAME
+from portkey_migrate.inspection.nodes.placement import device_of
+from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.systems.kube.volume_place import place_of
 
 Object = Mapping[str, Any]

@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.apps.images import digests_of
-from portkey_migrate.apps.nodes.on_talos import HOSTNAME
-from portkey_migrate.apps.storage.helper_pods import placed
-from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
-from portkey_migrate.apps.workloads.placeholder_pods import label_of, placeholder_spec
+from portkey_migrate.apps.pods.helper_pods import placed
+from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
+from portkey_migrate.apps.pods.placeholder_pods import label_of, placeholder_spec
 from portkey_migrate.apps.workloads.placeholders import LABEL_FIELD, LASTING, MakePlaceholder, has_its_images, problem_of, waiting
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, wanted_pods
@@ -19,6 +17,8 @@ from portkey_migrate.core.model import Change, Fields, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.relocation.discovery import machines_of_workload, relocation_of
+from portkey_migrate.inspection.nodes.on_talos import HOSTNAME
+from portkey_migrate.inspection.workloads.images import digests_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 

@@ -7,10 +7,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.apps.fence_policy import kind_of_fence
-from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.nodes.on_talos import HOSTNAME
-from portkey_migrate.apps.nodes.placement import is_selected, place, places_of
-from portkey_migrate.apps.storage.folder_access import FolderAccesses
 from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready, is_ready
 from portkey_migrate.core.cluster.drained_pods import controller_of, name_of
 from portkey_migrate.core.cluster.workloads import pod_spec, workload_kind
@@ -22,6 +18,10 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.relocation.discovery import machines_of_workload, mounting_workloads, relocations_of_task, users_of, volumes_left_behind
 from portkey_migrate.data.relocation.obstacles import OneCluster, repel_each_other, why_pod_stays, why_spec_stays, why_volume_stays
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
+from portkey_migrate.inspection.nodes.on_talos import HOSTNAME
+from portkey_migrate.inspection.nodes.placement import is_selected, place, places_of
+from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 Object = Mapping[str, Any]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from portkey_migrate.apps.fence import BindFencePolicy
 from portkey_migrate.apps.fence_policy import BINDING, POLICY
 from portkey_migrate.apps.objects.temporary import LABEL
-from portkey_migrate.apps.workloads.placeholder_pods import name_of
+from portkey_migrate.apps.pods.placeholder_pods import name_of
 from portkey_migrate.apps.workloads.placeholders import EndPlaceholder
 from portkey_migrate.core.cluster.names import fence_label, fence_policy_name
 from portkey_migrate.core.items import Check, Confirm, Item, Recipe

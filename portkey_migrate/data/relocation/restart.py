@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from portkey_migrate.apps.fence import LabelFence, MakeFencePolicy, ReleaseFence
-from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, has_no_node, log_excerpts
 from portkey_migrate.apps.workloads.slow_ends import with_known_end
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import MARK_FIELD
@@ -21,6 +20,7 @@ from portkey_migrate.core.steps import OnRollback, PodStart, Retry
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.relocation.discovery import relocation_of, users_of
 from portkey_migrate.data.relocation.folders import OfRelocation
+from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain, has_no_node, log_excerpts
 from portkey_migrate.systems.kube import claim_users
 
 _TO_FIND_A_NODE = 30.0  # seconds

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.apps.after_start.check import needs_you
-from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.findings import report
@@ -19,6 +18,7 @@ from portkey_migrate.data.relocation.discovery import RESTARTING, mounting_workl
 from portkey_migrate.data.relocation.folders import path_on_node
 from portkey_migrate.data.relocation.obstacles import pulls_at_each_start, reused_path_pattern
 from portkey_migrate.data.relocation.placement import node_named
+from portkey_migrate.inspection.assignment.objects import labels_of
 from portkey_migrate.systems.kube.volume_place import place_of
 from portkey_migrate.traffic.name_servers import network_of
 from portkey_migrate.traffic.own_connection import names_of_api_servers, own_tunnel

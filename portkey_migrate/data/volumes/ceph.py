@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from portkey_migrate.apps.nodes.node_liveness import node_was_silent, writer_addresses
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.inspection.nodes.node_liveness import node_was_silent, writer_addresses
 from portkey_migrate.systems.ceph import NOBODY
 
 

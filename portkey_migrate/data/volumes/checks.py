@@ -7,10 +7,8 @@ from itertools import product
 from typing import Any
 
 from portkey_migrate.apps.fence_policy import neighbours
-from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.platform.carried import carried_settings
-from portkey_migrate.apps.platform.provided import pending, task_for_class, task_for_method, task_for_product
-from portkey_migrate.apps.storage.volsync import mover_of
+from portkey_migrate.apps.volsync import mover_of
 from portkey_migrate.core.checks import SAME_VOLUME, WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
@@ -26,6 +24,8 @@ from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain
 from portkey_migrate.data.volumes.claims import POLICY
 from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
 from portkey_migrate.data.volumes.separate_copies import other_accesses
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
+from portkey_migrate.inspection.platform.provided import pending, task_for_class, task_for_method, task_for_product
 from portkey_migrate.systems.ceph import ceph_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 

@@ -12,9 +12,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
-from portkey_migrate.apps.objects.metadata import carried_metadata
-from portkey_migrate.apps.platform.provided import task_for_class
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
@@ -25,6 +22,9 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Re
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
+from portkey_migrate.inspection.nodes.node_liveness import claims_of, nodes_of
+from portkey_migrate.inspection.objects.metadata import carried_metadata
+from portkey_migrate.inspection.platform.provided import task_for_class
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.talos.existing_volumes import mount_point
 

@@ -8,10 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
-from portkey_migrate.apps.assignment.objects import Object, annotations_of, labels_of
 from portkey_migrate.apps.gitops.argocd.ignoring import further_rule, lines_to_ignore
-from portkey_migrate.apps.gitops.flux.objects import RELEASE, deployer_of
-from portkey_migrate.apps.platform.shared_deployers import resource_name
+from portkey_migrate.apps.gitops.flux.objects import RELEASE
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX, is_default_class
@@ -24,6 +22,9 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.claims import CLAIM, CLASS, NOT_COPIED, spec_of_copy
 from portkey_migrate.data.volumes.retention import ProtectCopy, RetainCopy
+from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.assignment.objects import Object, annotations_of, labels_of
+from portkey_migrate.inspection.platform.shared_deployers import resource_name
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.quantities import value_of
 

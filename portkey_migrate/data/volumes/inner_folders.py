@@ -10,8 +10,7 @@ import hashlib
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from portkey_migrate.apps.storage.helper_pods import DEADLINE, failure_of_pod, node_of_app, placed
-from portkey_migrate.apps.workloads.pod_problems import why_it_waits
+from portkey_migrate.apps.pods.helper_pods import DEADLINE, failure_of_pod, node_of_app, placed
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, OF_A_HELPER, helper_image
@@ -19,6 +18,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Volume,
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.data.copy.copy_pods import running
+from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
 
 _FIRST_STATUS = 10  # each path has two exit statuses: for a link, and for a mount
 _PROGRAM = f"""import os, sys

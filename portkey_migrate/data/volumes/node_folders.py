@@ -10,11 +10,7 @@ import re
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.reading import refuse
-from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind, single_files
-from portkey_migrate.apps.storage.folder_mounts import mounts_of_claims
-from portkey_migrate.apps.storage.ways import Ways
+from portkey_migrate.apps.pods.folder_mounts import mounts_of_claims
 from portkey_migrate.apps.workloads.members import Workload
 from portkey_migrate.apps.workloads.scaling import TargetWorkloadStep
 from portkey_migrate.core.cluster.context import Context
@@ -28,6 +24,10 @@ from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings, way_of_f
 from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.data.volumes.claims import ReservedVolume
 from portkey_migrate.data.volumes.separate_copies import FOR_SEVERAL_NAMESPACES, Separation, folder_access, way_to_one_copy
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.reading import refuse
+from portkey_migrate.inspection.nodes.machine_data import data_folders, folders_left_behind, single_files
+from portkey_migrate.inspection.storage.ways import Ways
 
 _SIZE = "10Gi"  # the objects do not say how much a folder holds
 _LONGEST_NAME = 63

@@ -10,10 +10,6 @@ import json
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.reading import read_assignment, refuse
-from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS
-from portkey_migrate.apps.storage.folder_access import Access, FolderAccesses, places_on
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import judged, report
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
@@ -23,6 +19,10 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, block, warn
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.reading import read_assignment, refuse
+from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS
+from portkey_migrate.inspection.storage.folder_access import Access, FolderAccesses, places_on
 
 _LOSS = "separate-copies"
 FOR_SEVERAL_NAMESPACES = "on K3s, bring its users into one namespace and one app, or put the files on a file server outside K3s"

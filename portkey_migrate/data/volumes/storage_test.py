@@ -9,8 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.apps.storage.helper_pods import failure_of_pod
-from portkey_migrate.apps.workloads.pod_problems import explain
+from portkey_migrate.apps.pods.helper_pods import failure_of_pod
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image, with_requests
@@ -22,6 +21,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 NAMESPACE = "pm-storage-test"

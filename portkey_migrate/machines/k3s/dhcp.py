@@ -7,11 +7,6 @@ from collections.abc import Iterator, Sequence
 from itertools import chain, takewhile
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.objects import Object
-from portkey_migrate.apps.assignment.pods import apps_of_pod
-from portkey_migrate.apps.network.dhcp_servers import serves_dhcp
-from portkey_migrate.apps.nodes.placement import place, places_of
-from portkey_migrate.apps.workloads.live_entries import live_entries
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import has_to_move, name_of
 from portkey_migrate.core.cluster.programs import running_programs
@@ -20,6 +15,11 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import CheckResult, warn
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.pods import apps_of_pod
+from portkey_migrate.inspection.network.dhcp_servers import serves_dhcp
+from portkey_migrate.inspection.nodes.placement import place, places_of
+from portkey_migrate.inspection.workloads.live_entries import live_entries
 from portkey_migrate.machines.drain import may_wait
 from portkey_migrate.systems.k3s.hosts import hosts_of
 

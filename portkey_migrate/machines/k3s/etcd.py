@@ -6,8 +6,6 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import annotations_of
-from portkey_migrate.apps.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import KURED_LOCK
@@ -15,6 +13,8 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import NodeInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.text import age, count
+from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 SNAPSHOT_LIMIT = timedelta(hours=24)

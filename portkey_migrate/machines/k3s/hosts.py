@@ -12,8 +12,6 @@ from ipaddress import ip_address
 from typing import ClassVar
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.network.kube_vip import kube_vip_addresses
-from portkey_migrate.apps.nodes.k3s_servers import machine_of, ready_servers, service_of
 from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
@@ -24,6 +22,8 @@ from portkey_migrate.core.model.boards import needs_overlay
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn, worst_of
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.inspection.network.kube_vip import kube_vip_addresses
+from portkey_migrate.inspection.nodes.k3s_servers import machine_of, ready_servers, service_of
 from portkey_migrate.machines.talos import boards
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.processor import read_processor

@@ -8,10 +8,6 @@ from dataclasses import dataclass, replace
 from functools import cache
 from typing import Any
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
-from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, healthy_machines, replicas_of, show_replicas
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.errors import Blocked, NotServed
@@ -20,6 +16,10 @@ from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, 
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.discovery import list_mounts
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
+from portkey_migrate.inspection.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, healthy_machines, replicas_of, show_replicas
 from portkey_migrate.machines.longhorn_drain import another_replica
 
 # ---- before a machine gets Talos ----

@@ -5,13 +5,13 @@ While etcd has two members, one reboot stops K3s.
 
 from __future__ import annotations
 
-from portkey_migrate.apps.nodes.k3s_servers import machine_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, UPDATE_TIMERS, is_kured
 from portkey_migrate.core.items import Recipe, undo
 from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
+from portkey_migrate.inspection.nodes.k3s_servers import machine_of
 from portkey_migrate.machines.k3s.hosts import HostStep
 
 

@@ -5,9 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, has_prefix, labels_of, read_cluster
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import is_relay
@@ -16,6 +13,9 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, has_prefix, labels_of, read_cluster
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.traffic.earlier_releases.names import PROXY
 
 _SHOWN = 8

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from portkey_migrate.apps.nodes.k3s_servers import machine_of
-from portkey_migrate.apps.storage.nfs import overlap
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, is_kured
@@ -15,6 +13,8 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.inspection.nodes.k3s_servers import machine_of
+from portkey_migrate.inspection.storage.nfs import overlap
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.proxmox import proxmox_of

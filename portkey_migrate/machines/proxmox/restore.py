@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from portkey_migrate.apps.nodes.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
@@ -10,6 +9,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_a
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.inspection.nodes.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.machines.proxmox.steps import SYSTEM, PowerOff, PowerOn, VmStep
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
 

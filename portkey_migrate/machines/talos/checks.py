@@ -7,9 +7,6 @@ from contextlib import suppress
 from functools import partial, wraps
 from typing import Any
 
-from portkey_migrate.apps.network.kube_vip import kube_vip_addresses
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -23,6 +20,9 @@ from portkey_migrate.core.model.talos_settings import host_name, minor, plan_pro
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.plan.edits import is_edited
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.network.kube_vip import kube_vip_addresses
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
 from portkey_migrate.machines.proxmox.steps import outdated_disk
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,

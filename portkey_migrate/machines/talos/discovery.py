@@ -10,15 +10,15 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from portkey_migrate.apps.nodes import k3s_servers
-from portkey_migrate.apps.nodes.k3s_servers import labels_of
-from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Fields, Node, NodeInventory, Plan, Ref, value_at
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.inspection.nodes import k3s_servers
+from portkey_migrate.inspection.nodes.k3s_servers import labels_of
+from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.machines.talos import boards
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.proxmox import proxmox_of

@@ -9,9 +9,6 @@ from contextlib import suppress
 from itertools import chain
 from typing import Any
 
-from portkey_migrate.apps.nodes.k3s_servers import machine_of
-from portkey_migrate.apps.nodes.machine_data import MachineData, only_node
-from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import LOCAL_PATH
@@ -23,6 +20,9 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unk
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.exports.repository import exports_of
+from portkey_migrate.inspection.nodes.k3s_servers import machine_of
+from portkey_migrate.inspection.nodes.machine_data import MachineData, only_node
+from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.machines.talos import boards, longhorn_room
 from portkey_migrate.machines.talos.discovery import data_on, hardware_of
 from portkey_migrate.machines.talos.installation import k3s_machines

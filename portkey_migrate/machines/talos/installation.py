@@ -11,13 +11,9 @@ from functools import partial, wraps
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.apps.fence_policy import TEMPLATES
-from portkey_migrate.apps.nodes import k3s_servers
-from portkey_migrate.apps.nodes.k3s_servers import service_of
-from portkey_migrate.apps.nodes.on_talos import ARCHITECTURE, architecture_on_talos
 from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
-from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.core.cluster.workloads import TEMPLATES, containers_of, pod_spec
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.findings import judged
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
@@ -39,6 +35,9 @@ from portkey_migrate.core.model.results import (
 )
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.inspection.nodes import k3s_servers
+from portkey_migrate.inspection.nodes.k3s_servers import service_of
+from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, architecture_on_talos
 from portkey_migrate.machines.k3s import dhcp
 from portkey_migrate.machines.talos import boards, links
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, other_owner_of_mac, survey

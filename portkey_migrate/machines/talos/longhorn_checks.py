@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from itertools import chain
 from pathlib import PurePosixPath
 
-from portkey_migrate.apps.storage.longhorn_scheduling import Replicas
-from portkey_migrate.apps.storage.longhorn_settings import KEPT_FREE, share
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.results import CheckResult, block, warn
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.storage.longhorn_scheduling import Replicas
+from portkey_migrate.inspection.storage.longhorn_settings import KEPT_FREE, share
 from portkey_migrate.machines.talos.installation import k3s_machines
 from portkey_migrate.machines.talos.longhorn_room import Storage
 

@@ -8,14 +8,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object, annotations_of, labels_of, read_cluster
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.nodes.placement import quantity
-from portkey_migrate.apps.storage import longhorn_settings as names
-from portkey_migrate.apps.storage.longhorn import DRIVER, replicas_of
-from portkey_migrate.apps.storage.longhorn_scheduling import Claim, Place, Replicas
-from portkey_migrate.apps.storage.longhorn_settings import Disk, Layout, Settings, share
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.groups import grouped
@@ -25,6 +17,14 @@ from portkey_migrate.core.model.ways import COPY, EXPORT, REPLICATE, VolumeSetti
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.discovery import Mount, list_mounts
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, annotations_of, labels_of, read_cluster
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.nodes.placement import quantity
+from portkey_migrate.inspection.storage import longhorn_settings as names
+from portkey_migrate.inspection.storage.longhorn import DRIVER, replicas_of
+from portkey_migrate.inspection.storage.longhorn_scheduling import Claim, Place, Replicas
+from portkey_migrate.inspection.storage.longhorn_settings import Disk, Layout, Settings, share
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.talos.documents import Document, documents_of
 from portkey_migrate.systems.talos.longhorn_disks import FOLDER, VOLUMES, has_own_volume, node_metadata

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.nodes.k3s_servers import own_taints
-from portkey_migrate.apps.nodes.on_talos import kept_taints
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import accepts, report
@@ -16,6 +14,8 @@ from portkey_migrate.core.model import Node, Plan
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, ok, worst_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.nodes.k3s_servers import own_taints
+from portkey_migrate.inspection.nodes.on_talos import kept_taints
 from portkey_migrate.machines.talos.discovery import CONTROL_PLANE
 from portkey_migrate.systems.talos import flags
 from portkey_migrate.systems.talos.documents import documents_of

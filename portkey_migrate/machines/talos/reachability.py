@@ -8,16 +8,15 @@ from functools import partial
 from ipaddress import ip_address
 from itertools import chain
 
-from portkey_migrate.apps.fence_policy import TEMPLATES
-from portkey_migrate.apps.storage.nfs import file_servers
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.cluster.workloads import TEMPLATES, pod_spec
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Node, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, ok, warn
+from portkey_migrate.inspection.storage.nfs import file_servers
 from portkey_migrate.machines.talos.installation import NAME_A_TIME_SERVER, addresses_of_k3s, installer_hosts, of_each_machine
 from portkey_migrate.systems.k3s import probes
 from portkey_migrate.systems.k3s.hosts import hosts_of

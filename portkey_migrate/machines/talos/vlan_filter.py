@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from portkey_migrate.apps.network.cilium_on_talos import how_to_set, settings_on_talos
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Node
 from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.network.cilium_on_talos import how_to_set, settings_on_talos
 from portkey_migrate.systems import cilium
 from portkey_migrate.systems.talos import vlans
 

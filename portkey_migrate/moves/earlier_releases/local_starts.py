@@ -9,7 +9,7 @@ from portkey_migrate.apps.workloads.placeholders import PullImages
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Inventory
 from portkey_migrate.moves.recipes import arrival
-from portkey_migrate.moves.stored_items import effect_of
+from portkey_migrate.moves.recorded.stored_items import effect_of
 
 
 def with_local_starts(back: Sequence[Item], inventory: Inventory | None) -> Sequence[Item]:

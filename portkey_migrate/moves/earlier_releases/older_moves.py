@@ -6,8 +6,8 @@ from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import App
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves import methods
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe
+from portkey_migrate.moves.recorded.stored_recipes import RollbackRecipe
+from portkey_migrate.moves.subjects.subjects import Subjects
 
 
 def add_rollback_recipes(subjects: Subjects) -> None:

@@ -8,7 +8,7 @@ from portkey_migrate.core.items import Undo
 from portkey_migrate.data.relocation.passes import CopyIntoFolder
 from portkey_migrate.data.relocation.switch import SwitchVolume
 from portkey_migrate.journal.rows import Row
-from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.recorded import stored_items
 
 
 def is_of_that_release(rows: Iterable[Row]) -> bool:

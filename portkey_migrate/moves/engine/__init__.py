@@ -1,1 +1,1 @@
-"""Runs transitions: `transitions.py` chooses them, `transition_runner.py` runs their rows, and `sender.py` records and sends each change."""
+"""Runs the rows of one transition: `execution.py` begins, `transition_runner.py` takes each row, and `sender.py` records and sends a change."""

@@ -14,11 +14,11 @@ from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
 from portkey_migrate.core.steps import PodStart, Step
 from portkey_migrate.data.downtime import seconds_for_pods
 from portkey_migrate.journal.rows import Row
-from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.engine.attended_starts import AttendedStarts
-from portkey_migrate.moves.engine.run import Run
+from portkey_migrate.moves.after_start.attended_starts import AttendedStarts
 from portkey_migrate.moves.engine.sender import AppliedChange, Sender
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.rollback.without_talos import is_postponed
+from portkey_migrate.moves.run import Run
 from portkey_migrate.systems.local import log
 
 #: How often one command sends a change again whose work was lost.

@@ -24,16 +24,16 @@ from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.journal.stored_texts import Purpose, parts_of_question
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.outage_record import OutageEvents
-from portkey_migrate.moves.engine.questions import downtimes_of, fill_in
-from portkey_migrate.moves.engine.run import Hooks, Run, StoresCopies
-from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner
-from portkey_migrate.moves.engine.trial_statements import for_the_question
-from portkey_migrate.moves.engine.unfinished import unfinished
+from portkey_migrate.moves.questions.questions import downtimes_of, fill_in
+from portkey_migrate.moves.questions.trial_statements import for_the_question
+from portkey_migrate.moves.recorded.rollback_rows import is_switchover, rollback_rows
 from portkey_migrate.moves.rollback import runbook, undos
-from portkey_migrate.moves.rollback.rows import is_switchover, rollback_rows
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds
 from portkey_migrate.moves.rollback.without_talos import target_has_ended
+from portkey_migrate.moves.run import Hooks, Run, StoresCopies
+from portkey_migrate.moves.subjects.subjects import Subjects
+from portkey_migrate.moves.subjects.unfinished import unfinished
 from portkey_migrate.systems.local import log
 from portkey_migrate.traffic.stand_ins.steps import is_stand_in
 

@@ -10,9 +10,9 @@ from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.journal.rows import Row
-from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.engine.next_action import LateRequest
-from portkey_migrate.moves.engine.run import Run
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.run import Run
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.writer import Journal

@@ -15,8 +15,8 @@ from portkey_migrate.core.ports import Clock
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Transition
-from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.engine.run import Run
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.run import Run
 
 
 @dataclass

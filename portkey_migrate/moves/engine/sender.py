@@ -31,10 +31,10 @@ from portkey_migrate.moves.engine import late_requests
 from portkey_migrate.moves.engine.late_requests import SERVER_TIMEOUT
 from portkey_migrate.moves.engine.next_action import Action, LateRequest, Look, next_action
 from portkey_migrate.moves.engine.outage_record import OutageRecord
-from portkey_migrate.moves.engine.run import Run
-from portkey_migrate.moves.engine.waiting import POLL_INTERVAL, RETRY_INTERVAL
 from portkey_migrate.moves.rollback import undos
 from portkey_migrate.moves.rollback.undos import result_if_deleted
+from portkey_migrate.moves.run import Run
+from portkey_migrate.moves.subjects.waiting import POLL_INTERVAL, RETRY_INTERVAL
 from portkey_migrate.systems.local import log
 
 

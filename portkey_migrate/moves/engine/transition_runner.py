@@ -24,14 +24,16 @@ from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.steps import Retry, Sharing, Step
 from portkey_migrate.data.downtime import seconds_for_pods
 from portkey_migrate.journal.rows import Row
-from portkey_migrate.moves import registry, stored_items
-from portkey_migrate.moves.engine import late_requests, questions
+from portkey_migrate.moves import registry
+from portkey_migrate.moves.engine import late_requests
 from portkey_migrate.moves.engine.batches import Batches
 from portkey_migrate.moves.engine.outage_record import OutageRecord
-from portkey_migrate.moves.engine.run import Run
 from portkey_migrate.moves.engine.sender import Sender
+from portkey_migrate.moves.questions import questions
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.rollback import undos
 from portkey_migrate.moves.rollback.without_talos import SilentTarget, ends_with_target, is_postponed
+from portkey_migrate.moves.run import Run
 from portkey_migrate.systems.local import log
 
 

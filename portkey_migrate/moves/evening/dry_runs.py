@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.each_app import of_each_app
 from portkey_migrate.apps.objects.choice import copy_objects
-from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.workloads.admission import reason_of, running_spec, starting_members
 from portkey_migrate.apps.workloads.pod_remedies import admit_pod
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY, MADE_BY_FIELD
@@ -22,6 +21,7 @@ from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Change, Fields, Member, Observation, Ref, escape_key, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.documents import documents_of
 

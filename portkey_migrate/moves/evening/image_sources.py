@@ -8,13 +8,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from portkey_migrate.apps.each_app import expected_apps, of_each_app
-from portkey_migrate.apps.images import digest, imported_images
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.network.routes import covers
-from portkey_migrate.apps.nodes.k3s_servers import address_of
-from portkey_migrate.apps.nodes.node_liveness import nodes_of
-from portkey_migrate.apps.nodes.on_talos import is_from_git
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of, pod_spec
@@ -24,6 +18,12 @@ from portkey_migrate.core.model import Member, Plan, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import shell_word
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.network.routes import covers
+from portkey_migrate.inspection.nodes.k3s_servers import address_of
+from portkey_migrate.inspection.nodes.node_liveness import nodes_of
+from portkey_migrate.inspection.nodes.on_talos import is_from_git
+from portkey_migrate.inspection.workloads.images import digest, imported_images
 from portkey_migrate.moves.state_machines.app import STATES
 from portkey_migrate.systems.registry import parse
 from portkey_migrate.traffic.external_dns import host_names

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.images import digest, digests_of, image_ids
-from portkey_migrate.apps.nodes.node_liveness import nodes_of
-from portkey_migrate.apps.objects.copying import pins_images
-from portkey_migrate.apps.storage.helper_pods import placed
-from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
+from portkey_migrate.apps.pods.helper_pods import placed
+from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
+from portkey_migrate.apps.pods.placeholder_pods import COMMAND, Spec, label_of
 from portkey_migrate.apps.workloads.admission import starting_members
-from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, Spec, label_of
 from portkey_migrate.apps.workloads.placeholders import (
     LABEL_FIELD,
     LASTING,
@@ -29,6 +26,8 @@ from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.inspection.nodes.node_liveness import nodes_of
+from portkey_migrate.inspection.workloads.images import digest, digests_of, image_ids, pins_images
 from portkey_migrate.moves.evening.image_sources import is_from_disk, lost_images, save_image, specs_of
 
 _OF_THE_POD = ("nodeName", "nodeSelector", "tolerations", "serviceAccountName", "imagePullSecrets")

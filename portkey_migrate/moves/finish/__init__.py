@@ -1,1 +1,1 @@
-"""What `migrate finish` finds and removes."""
+"""What `migrate finish` finds and says. `recipes/finish.py` has its steps."""

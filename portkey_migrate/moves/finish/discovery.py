@@ -7,12 +7,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.fence import Fence, LabelFence, MakeFencePolicy
 from portkey_migrate.apps.fence_policy import BINDING, POLICY
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.temporary import LABEL
-from portkey_migrate.apps.storage.helper_pods import is_for_one_pod
+from portkey_migrate.apps.pods.helper_pods import is_for_one_pod
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ENTRANCE, MADE_BY_FIELD, STAND_IN_FIELD, fence_label, is_relay, lineage_of
 from portkey_migrate.core.errors import NotServed
@@ -30,12 +29,13 @@ from portkey_migrate.data.exports import repository
 from portkey_migrate.data.relocation.ending import left_by_relocations
 from portkey_migrate.data.relocation.folders import MakeOwnNamespace
 from portkey_migrate.data.volumes.retention import OWN_POLICY, RestorePolicy, has_its_claim
+from portkey_migrate.inspection.assignment.objects import labels_of
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 from portkey_migrate.machines.talos.discovery import running_control_planes
-from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES, other_contents
+from portkey_migrate.moves.recipes.leftovers import EMPTY_NAMESPACE, KEPT_FILES, other_contents
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.network import VIRTUAL_ADDRESS
 from portkey_migrate.traffic.earlier_releases import calls, ingress_nginx, traefik

@@ -9,8 +9,8 @@ from portkey_migrate.core.text import count
 from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.data.relocation.ending import OLD_FOLDER
 from portkey_migrate.data.volumes.retention import RestorePolicy
-from portkey_migrate.moves.finish.leftovers import KEPT_FILES
-from portkey_migrate.moves.finish.recipe import DISKS
+from portkey_migrate.moves.recipes.finish import DISKS
+from portkey_migrate.moves.recipes.leftovers import KEPT_FILES
 
 
 def losses_of(removed: Sequence[Ref]) -> Iterator[str]:

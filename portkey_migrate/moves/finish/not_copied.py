@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.network.route_addresses import readable
 
 
 def left_behind(context: Context) -> Iterator[str]:

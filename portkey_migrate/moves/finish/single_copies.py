@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.assignment.objects import read_cluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL, coverage_by_claim, unread_kinds
+from portkey_migrate.inspection.assignment.objects import read_cluster
 from portkey_migrate.moves import registry
 from portkey_migrate.systems.talos.api import talos_of
 

@@ -18,7 +18,6 @@ from itertools import chain
 from typing import Any, NamedTuple, NoReturn
 
 from portkey_migrate.apps.fence import close_fence, open_fence
-from portkey_migrate.apps.nodes.node_liveness import app_pods
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, fence_label, has_annotations, key_prefix, of_app, own_name, transition_number
@@ -30,15 +29,17 @@ from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.results import CheckResult, skip, warn
 from portkey_migrate.core.steps import Retry, Step
 from portkey_migrate.data.copy.copies import LAST, Pass
+from portkey_migrate.inspection.nodes.node_liveness import app_pods
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.forecasts import Expected
 from portkey_migrate.journal.rows import NewRow, Row, Transition, text
 from portkey_migrate.journal.stored_texts import DONE_ON_LOST_COMPUTER
 from portkey_migrate.journal.to_undo import transitions_to_undo
-from portkey_migrate.moves import kinds, stored_items
+from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.moves.lost_computer.write_ahead import Ahead, items_ahead
-from portkey_migrate.moves.rollback.copies_back import copy_back
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.copies_back import copy_back
 from portkey_migrate.moves.rollback.without_talos import is_postponed
 from portkey_migrate.moves.triggers.forward import never_fails
 from portkey_migrate.moves.triggers.restored import RecordAdvance, RecordRollback, without_copy_back_steps

@@ -21,9 +21,10 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.forecasts import Expected, Forecast
 from portkey_migrate.journal.rows import Row, Subject, Transition
-from portkey_migrate.moves import kinds, stored_items
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.stored_recipes import row_names
+from portkey_migrate.moves import kinds
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.stored_recipes import row_names
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.systems.helm import merged
 
 # ---- the forecast ----

@@ -6,9 +6,9 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from portkey_migrate.apps.storage.longhorn_scheduling import Replicas
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.data.copy.store import size_for
+from portkey_migrate.inspection.storage.longhorn_scheduling import Replicas
 from portkey_migrate.machines.talos.longhorn_room import NO_DISK, TRIAL_COPY, Lack, Storage
 
 

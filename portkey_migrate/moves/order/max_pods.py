@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from portkey_migrate.apps.network.cluster_networks import networks_of_nodes
 from portkey_migrate.core.model import Node, Plan, value_at
+from portkey_migrate.inspection.network.cluster_networks import networks_of_nodes
 from portkey_migrate.systems.talos.documents import Document, documents_of
 
 DEFAULT_PODS = 110

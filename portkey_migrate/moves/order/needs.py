@@ -7,15 +7,6 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
-from portkey_migrate.apps.nodes.architectures import Builds, lacking_images
-from portkey_migrate.apps.nodes.devices import has_portable_device
-from portkey_migrate.apps.nodes.k3s_servers import is_server, own_taints
-from portkey_migrate.apps.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
-from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.nodes.on_talos import HOSTNAME, kept_taints, named_nodes, planned_labels, renamed
-from portkey_migrate.apps.nodes.placement import COMMON, Place, Resources, device_of, is_selected, quantity, requests_of, tolerates, without
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import is_finished, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import has_to_move
@@ -30,6 +21,15 @@ from portkey_migrate.core.model.ways import COPY, EXPORT, REPLICATE
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.data.databases.servers import read_databases
 from portkey_migrate.data.discovery import Mount, list_mounts, pod_specs
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, labels_of
+from portkey_migrate.inspection.nodes.architectures import Builds, lacking_images
+from portkey_migrate.inspection.nodes.devices import has_portable_device
+from portkey_migrate.inspection.nodes.k3s_servers import is_server, own_taints
+from portkey_migrate.inspection.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
+from portkey_migrate.inspection.nodes.on_talos import HOSTNAME, kept_taints, named_nodes, planned_labels, renamed
+from portkey_migrate.inspection.nodes.placement import COMMON, Place, Resources, device_of, is_selected, quantity, requests_of, tolerates, without
 from portkey_migrate.machines.talos.disks import room_on
 from portkey_migrate.machines.talos.longhorn_room import Storage
 from portkey_migrate.moves.order.max_pods import DEFAULT_PODS, max_pods_on_talos, most_on_k3s

@@ -8,13 +8,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.nodes.architectures import LOSS, read_builds
-from portkey_migrate.apps.nodes.on_talos import label_that_stands_for
-from portkey_migrate.apps.nodes.placement import places_of, quantity
-from portkey_migrate.apps.nodes.talos_nodes import patch_lines, planned_nodes, talos_nodes
-from portkey_migrate.apps.nodes.waiting import unaccepted_waits
 from portkey_migrate.apps.workloads.members import replicating_apps
 from portkey_migrate.apps.workloads.node_demands import label_node
 from portkey_migrate.core.cluster.context import Context
@@ -26,6 +19,13 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.soaks import SoakClock
 from portkey_migrate.core.text import duration, listed
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.nodes.architectures import LOSS, read_builds
+from portkey_migrate.inspection.nodes.on_talos import label_that_stands_for
+from portkey_migrate.inspection.nodes.placement import places_of, quantity
+from portkey_migrate.inspection.nodes.talos_nodes import patch_lines, planned_nodes, talos_nodes
+from portkey_migrate.inspection.nodes.waiting import unaccepted_waits
 from portkey_migrate.machines.drain import k3s_is_unused
 from portkey_migrate.machines.talos.disks import disk_sizes, volume_sizes
 from portkey_migrate.machines.talos.longhorn_room import read_storage

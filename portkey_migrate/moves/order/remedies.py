@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from portkey_migrate.apps.nodes.on_talos import label_that_stands_for, named_nodes
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.inspection.nodes.on_talos import label_that_stands_for, named_nodes
 from portkey_migrate.machines.longhorn_drain import eviction_lines
 from portkey_migrate.moves.order.max_pods import most_on_k3s
 from portkey_migrate.moves.order.needs import Needs

@@ -10,15 +10,15 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
 
-from portkey_migrate.apps.assignment.objects import has_prefix
-from portkey_migrate.apps.nodes.machine_data import CLAIMS, Data
-from portkey_migrate.apps.nodes.on_talos import named_nodes
-from portkey_migrate.apps.nodes.placement import Resources, lacking, requests_of, without
 from portkey_migrate.apps.workloads.node_demands import demands_of
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relocation import Destination
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import has_prefix
+from portkey_migrate.inspection.nodes.machine_data import CLAIMS, Data
+from portkey_migrate.inspection.nodes.on_talos import named_nodes
+from portkey_migrate.inspection.nodes.placement import Resources, lacking, requests_of, without
 from portkey_migrate.moves.order.longhorn import LonghornRoom
 from portkey_migrate.moves.order.needs import CONTROL_PLANE, DISK, Needs, Pod
 from portkey_migrate.moves.order.obstacles import AT_ONCE, REPLAN, TOO_SMALL, Change, ObstacleError, Remedy, taints_as_text

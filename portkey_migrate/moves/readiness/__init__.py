@@ -1,1 +1,1 @@
-"""Whether a plan can be carried out: permissions, prerequisites, and what blocks its apps."""
+"""Runs checks before their turn, so that nothing stops for a plan that will be refused later."""

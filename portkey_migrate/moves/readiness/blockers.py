@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.results import block
+from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves import kinds, registry
-from portkey_migrate.moves.engine.entry_checks import run_checks
-from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.subjects.entry_checks import run_checks
+from portkey_migrate.moves.subjects.subjects import Subjects
 
 #: Checks whose failure lasts until somebody changes the app or the plan, unlike that of a Pod that is not ready.
 _LASTING = (

@@ -10,8 +10,6 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any
 
-from portkey_migrate.apps.assignment.pods import apps_of_pod
-from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -20,12 +18,14 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import PhaseItem, Plan
 from portkey_migrate.core.model.results import ACCEPTED
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
+from portkey_migrate.inspection.assignment.pods import apps_of_pod
+from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.machines.k3s.local_data import WAITS_FOR_APPS
-from portkey_migrate.moves.engine.entry_checks import run_checks
-from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.kinds import entry_checks
 from portkey_migrate.moves.readiness.blockers import refusal
+from portkey_migrate.moves.subjects.entry_checks import run_checks
+from portkey_migrate.moves.subjects.subjects import Subjects
 
 _APP = "an app"
 _MACHINE = "a machine"

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.apps.assignment.deployers import Deployers
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, labels_of, unmarked
+from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.gitops.engine import GitOps
 from portkey_migrate.apps.gitops.folder import ROOT
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.network.routes import ROUTE_KINDS
-from portkey_migrate.apps.objects.copying import DEFINITION
-from portkey_migrate.apps.objects.object_rules import rule_of
 from portkey_migrate.apps.secrets.writers import Values, values_of
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, MADE_BY, STAND_IN_FIELD
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.deployers import Deployers
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, labels_of, unmarked
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS
+from portkey_migrate.inspection.objects.object_rules import rule_of
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.traffic.addresses.ingress_services import SECOND_SERVICE
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS
 

@@ -10,13 +10,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.deployers import K3S_CHART
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, read_cluster, short_kind
 from portkey_migrate.apps.gitops.engine import GitOps, done_tasks, objects_on_talos
 from portkey_migrate.apps.gitops.folder import ROOT, TalosFolder, path_of
 from portkey_migrate.apps.gitops.takeover import engine_of
 from portkey_migrate.apps.local_time.mounts import CONFIG_MAP_SUFFIX
-from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.apps.platform.installed import InstalledRelease, installed_releases, planned_profiles
 from portkey_migrate.core.cluster.context import Context, begun_apps
@@ -26,6 +23,9 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.core.templates import render
 from portkey_migrate.core.time_zones import is_utc
+from portkey_migrate.inspection.assignment.deployers import K3S_CHART
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, read_cluster, short_kind
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.moves.rebuild.contents import Contents
 from portkey_migrate.moves.rebuild.platform import Platform, for_the_shell, text_of, values_file
 

@@ -7,13 +7,13 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import PurePosixPath
 
-from portkey_migrate.apps.assignment.objects import Object
-from portkey_migrate.apps.platform.installed import IN_THE_PLAN, InstalledRelease, commands_for_talos, documents_in, is_kubectl_apply
+from portkey_migrate.apps.platform.installed import InstalledRelease, commands_for_talos, documents_in, is_kubectl_apply
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.tasks import Words
+from portkey_migrate.core.model.tasks import IN_THE_PLAN, Words
 from portkey_migrate.core.plan.secrets import is_secret_key, looks_secret
 from portkey_migrate.core.yaml_writer import document
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.moves.rebuild.contents import ADDRESS_KINDS, Contents
 from portkey_migrate.systems import helm
 

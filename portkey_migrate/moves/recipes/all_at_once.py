@@ -9,9 +9,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from portkey_migrate.apps.fence import Fence, close_fence, objects_of_fence, open_fence, prepare_fence
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
-from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.installation import downloads
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.workloads.scaling import scale

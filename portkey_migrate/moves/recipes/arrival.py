@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from portkey_migrate.apps.images import PinImages, PinImagesAgain, RestoreStrategy, UnpinImages
-from portkey_migrate.apps.objects.copying import pins_images
-from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.workloads.admission import starting_members
 from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
+from portkey_migrate.apps.workloads.images import PinImages, PinImagesAgain, RestoreStrategy, UnpinImages
 from portkey_migrate.apps.workloads.local_starts import RestoreOwnImages, UseLocalImages
 from portkey_migrate.apps.workloads.placeholders import EndPlaceholder, MakePlaceholder, PullImages
 from portkey_migrate.apps.workloads.scaling import scale
@@ -19,6 +18,7 @@ from portkey_migrate.core.items import Check, Confirm, Item, undo
 from portkey_migrate.core.model import AppInventory, Member, Side
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.workloads.images import pins_images
 
 _MOST_PLACEHOLDERS = 10  # of one workload
 

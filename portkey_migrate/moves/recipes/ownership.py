@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from portkey_migrate.apps.gitops.flux.steps import return_to_flux
 from portkey_migrate.apps.objects.ownership import IN_ARGO_CD, NOBODY, RecordManagers, ReturnFields
-from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.platform.product import chosen_name
 
 #: Besides workloads: the kinds of an app's objects that a move patches on either cluster.
 _PATCHED = ("Service", "PodDisruptionBudget")

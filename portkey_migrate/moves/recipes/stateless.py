@@ -6,7 +6,7 @@ Its CronJobs are handed over last, in both directions, and are never active on b
 from __future__ import annotations
 
 from portkey_migrate.apps.fence import open_fence, release_fence
-from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.items import Check, Confirm, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory

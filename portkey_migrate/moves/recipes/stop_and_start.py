@@ -7,11 +7,11 @@ above it. Items that an app does not need, such as those for backups or an Ingre
 from __future__ import annotations
 
 from portkey_migrate.apps.fence import close_fence, open_fence, prepare_closed_fence, prepare_fence, release_fence
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.namespace import MakeNamespace, delete_namespace
-from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
-from portkey_migrate.apps.storage.volsync import SafetyBackup
+from portkey_migrate.apps.volsync import SafetyBackup
 from portkey_migrate.apps.workloads.scaling import Scale, Suspend, scale
 from portkey_migrate.core.cluster.workloads import is_stateful_set
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Recipe, undo
@@ -84,7 +84,7 @@ def _backups(inventory: AppInventory) -> list[Item]:
 
 
 def _confirm_downtime(app: App, inventory: AppInventory, note: str) -> Confirm:
-    """Each sentence is a line on the screen. `moves/engine/questions.py` replaces the braces when the operator is asked."""
+    """Each sentence is a line on the screen. `moves/questions/questions.py` replaces the braces when the operator is asked."""
     names = [f"{member.kind} {member.name}" for member in inventory.members]
     members = names[0] if len(names) == 1 else f"{len(names)} workloads"
     waiting = "{waiting}" if inventory.connections_can_wait else ""

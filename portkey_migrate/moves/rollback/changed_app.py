@@ -7,9 +7,9 @@ from contextlib import suppress
 from dataclasses import astuple, dataclass, replace
 from datetime import datetime
 
+from portkey_migrate.apps.gitops.platforms import clusters_of
 from portkey_migrate.apps.objects.carrying import KeepSetting
 from portkey_migrate.apps.objects.ownership import ReturnCarriedFields
-from portkey_migrate.apps.platform.platforms import clusters_of
 from portkey_migrate.apps.workloads.newer_builds import NewerBuild, forecast, is_unprotected, newer_builds, pulls_of_tags
 from portkey_migrate.apps.workloads.placeholders import EndPlaceholder
 from portkey_migrate.core.cluster.context import Context
@@ -19,12 +19,12 @@ from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.rows import NewRow, Subject
-from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.comparison import Difference, Record, answer, compare
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.copies_back import has_attempt
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.copies_back import has_attempt
 from portkey_migrate.moves.rollback.without_talos import target_has_ended
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+from portkey_migrate.moves.subjects.subjects import Subjects
 
 _STAYS = "It does not go back: change it on K3s if its data needs that"
 _GIT = "After the start, GitOps on K3s applies what Git has today. Changes there can restart the app, and a claim with a new name is empty."

@@ -17,8 +17,8 @@ from portkey_migrate.journal.rows import Row, Subject
 from portkey_migrate.machines.k3s.hosts import StopK3s
 from portkey_migrate.machines.talos.discovery import hardware_of
 from portkey_migrate.machines.talos.running_system import old_system
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves.subjects.subjects import Subjects
+from portkey_migrate.moves.subjects.waiting import repeat_until_final
 
 _BOOT = 300.0  # seconds
 _WAY_ON = Hint("migrate advance", "goes on to Talos")

@@ -7,15 +7,11 @@ from dataclasses import replace
 from http import HTTPStatus
 from itertools import product
 
-from portkey_migrate.apps.assignment.references import settings_of
-from portkey_migrate.apps.fence_policy import TEMPLATES
-from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.nodes.placement import Place
 from portkey_migrate.apps.workloads.admission import Spec, running_spec, starting_members, try_pod
 from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready
 from portkey_migrate.core.cluster.selectors import selects_node
-from portkey_migrate.core.cluster.workloads import claims_of_pods, is_on, pod_spec
+from portkey_migrate.core.cluster.workloads import TEMPLATES, claims_of_pods, is_on, pod_spec
 from portkey_migrate.core.errors import MigrateError, Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Undo
@@ -27,9 +23,12 @@ from portkey_migrate.data.disks.steps import require_access_to_disks
 from portkey_migrate.data.volumes.checks import saves_files
 from portkey_migrate.data.volumes.claims import statefulsets_keep_their_claims
 from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
+from portkey_migrate.inspection.assignment.references import settings_of
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
+from portkey_migrate.inspection.nodes.placement import Place
 from portkey_migrate.journal.rows import NewRow
-from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, needed_for, not_granted
-from portkey_migrate.moves.stored_items import from_data
+from portkey_migrate.moves.checks.permissions import APPLY_ROLES, needed_for, not_granted
+from portkey_migrate.moves.recorded.stored_items import from_data
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _SCALE = ("scale", "--replicas=0")

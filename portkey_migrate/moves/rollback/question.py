@@ -15,9 +15,9 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal.expected_downtime import Downtime, rounded
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
-from portkey_migrate.moves.engine.questions import waiting
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.rows import is_switchover
+from portkey_migrate.moves.questions.questions import waiting
+from portkey_migrate.moves.recorded.rollback_rows import is_switchover
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.traffic.own_connection import needs_of_the_move
 
 #: What the rollback does with them, by the guarantee of the method.

@@ -31,9 +31,9 @@ from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.journal.to_undo import transitions_to_undo
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.earlier_releases import relocations as of_0_4_0
-from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.without_talos import target_has_ended
 from portkey_migrate.moves.state_machines.task import STATES
+from portkey_migrate.moves.subjects.subjects import Subjects
 
 TODO, DONE = STATES
 

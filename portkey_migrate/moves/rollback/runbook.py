@@ -17,8 +17,9 @@ from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.disks.steps import MountOnK3s
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.stored_texts import STOP_AT_A_FAILURE
-from portkey_migrate.moves import registry, stored_items
-from portkey_migrate.moves.rollback.copies_back import replication_back
+from portkey_migrate.moves import registry
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.copies_back import replication_back
 from portkey_migrate.moves.rollback.runbook_script import CHECKS, FILES_ARE_COPIED_BACK, SOURCE_IS_QUIET, TARGET_IS_QUIET, Script
 from portkey_migrate.systems.kube.clients import KUBECTL
 

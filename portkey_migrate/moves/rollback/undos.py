@@ -20,9 +20,9 @@ from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok, warn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.rows import rollback_rows
-from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe
+from portkey_migrate.moves.recorded.rollback_rows import rollback_rows
+from portkey_migrate.moves.recorded.stored_recipes import RollbackRecipe
+from portkey_migrate.moves.subjects.subjects import Subjects
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context

@@ -10,9 +10,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 
-from portkey_migrate.apps.nodes.machine_data import only_node
-from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_of, recorded_nodes
-from portkey_migrate.apps.storage.postgres import lacks_data
 from portkey_migrate.apps.workloads.running_app import runs_only_on_k3s
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context, is_node_ready
@@ -24,13 +21,14 @@ from portkey_migrate.core.model import AppInventory, Host, Inventory, Ref, value
 from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count
+from portkey_migrate.inspection.nodes.machine_data import only_node
+from portkey_migrate.inspection.nodes.node_liveness import app_pods, nodes_of, recorded_nodes
+from portkey_migrate.inspection.storage.postgres import lacks_data
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.journal.stored_texts import Purpose
-from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.engine.questions import ask
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.changed_app import ChangedApp
-from portkey_migrate.moves.rollback.copies_back import (
+from portkey_migrate.moves.questions.questions import ask
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.copies_back import (
     copy_back,
     half_overwritten,
     has_attempt,
@@ -42,7 +40,9 @@ from portkey_migrate.moves.rollback.copies_back import (
     without_copies,
     without_returned_clusters,
 )
+from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.rollback.without_talos import is_postponed, needs_machine, needs_talos, postponed, target_has_ended, waits_for_talos
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.systems.kube import kube_of
 
 TALOS_IS_OFF, WITHOUT_COPY, OVERWRITE = "--talos-is-off", "--without-copy", "--overwrite"

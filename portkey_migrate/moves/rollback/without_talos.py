@@ -19,8 +19,9 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.data.copy import copies
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.machines.talos import steps as talos_steps
-from portkey_migrate.moves import registry, stored_items
-from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves import registry
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.subjects.waiting import repeat_until_final
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.existing_volumes import EXISTING_VOLUME
 

@@ -14,8 +14,8 @@ from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.results import CheckResult, ok, skip
 from portkey_migrate.data.databases.checks import COUNTED, as_counted, count_rows
 from portkey_migrate.journal.rows import CheckRecord, Subject
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.rows import is_switchover
+from portkey_migrate.moves.recorded.rollback_rows import is_switchover
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.systems.ceph import ceph_of
 
 NAME = "written-since-switchover"

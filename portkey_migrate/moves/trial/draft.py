@@ -9,11 +9,8 @@ from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.assignment.references import settings_of
-from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.storage.attachments import claims_on_one_node, is_for_one_node
-from portkey_migrate.apps.storage.helper_pods import place_of_app
+from portkey_migrate.apps.pods.attachments import claims_on_one_node, is_for_one_node
+from portkey_migrate.apps.pods.helper_pods import place_of_app
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, COPY_LABEL, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import OWNERS, is_off
@@ -25,6 +22,9 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.trials import side_of_trials
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.downtime import seconds_for_pods, seconds_to_start, seconds_until_rollback
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.assignment.references import settings_of
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.moves.trial.isolation import Isolation, read_isolation
 from portkey_migrate.moves.trial.on_k3s import beside_live_app, cleaned_copy, for_nodes_of_k3s
 from portkey_migrate.moves.trial.pods import AppPod, contained, pods_of, why_not_contained

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import field
 
-from portkey_migrate.apps.storage.helper_pods import placed
-from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
+from portkey_migrate.apps.pods.helper_pods import placed
+from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, EXPORT_IMAGE, helper_image
 from portkey_migrate.core.model import Change, Fields

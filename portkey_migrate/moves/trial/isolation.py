@@ -7,13 +7,13 @@ from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.storage.helper_pods import COPY_PORT
+from portkey_migrate.apps.pods.helper_pods import COPY_PORT
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import COPY_LABEL
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, Ref, Side, value_at
 from portkey_migrate.data.exports.repository import exports_of
+from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.traffic.answers.asking import ready_pods_behind
 
 DNS_PORT = 53

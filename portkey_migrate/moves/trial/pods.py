@@ -12,11 +12,11 @@ from copy import deepcopy
 from importlib.resources import files
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.workloads.pod_security import lifted_protections, needs_privileged, unsafe_sysctls
 from portkey_migrate.core.cluster.context import is_ready
 from portkey_migrate.core.cluster.workloads import STOPPED_LABEL, containers_of, is_device_folder
 from portkey_migrate.core.model import Member, value_at
 from portkey_migrate.data.copy.volume_copy import program_files, reserve
+from portkey_migrate.inspection.workloads.pod_security import lifted_protections, needs_privileged, unsafe_sysctls
 
 PROBE = "pm-probe"  # the name of each container that runs `probe.py`
 POD_NAME = "statefulset.kubernetes.io/pod-name"  # a label

@@ -7,14 +7,9 @@ from dataclasses import asdict, field, replace
 from datetime import datetime
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.assignment.references import settings_of
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.objects.copying import copy_of
-from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, failure_of_pod, placed
-from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL, LONGEST_START, pending_pod
-from portkey_migrate.apps.workloads.pod_problems import cannot_start, hanging_containers, has_no_node, newest_warning, problems_of
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
+from portkey_migrate.apps.copies.copying import copy_of
+from portkey_migrate.apps.pods.helper_pods import OWNERS, PATIENCE, failure_of_pod, placed
+from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL, LONGEST_START, pending_pod
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_ready
 from portkey_migrate.core.cluster.local_images import preferring
@@ -27,6 +22,11 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, tried_app
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import duration, listed, shell_word
+from portkey_migrate.inspection.assignment.references import settings_of
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
+from portkey_migrate.inspection.workloads.pod_problems import cannot_start, hanging_containers, has_no_node, newest_warning, problems_of
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.moves.trial.calls import calls_outside
 from portkey_migrate.moves.trial.isolation import Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container

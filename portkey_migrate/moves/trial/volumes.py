@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 from typing import Any
 
-from portkey_migrate.apps.storage.helper_pods import is_for_one_pod, node_of_app
+from portkey_migrate.apps.pods.helper_pods import is_for_one_pod, node_of_app
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from portkey_migrate.apps.storage.helper_pods import PATIENCE
-from portkey_migrate.apps.workloads.pod_problems import newest_warning, problems_of
+from portkey_migrate.apps.pods.helper_pods import PATIENCE
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.text import duration
+from portkey_migrate.inspection.workloads.pod_problems import newest_warning, problems_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: Seconds in which a deleted Pod or claim has to be gone.

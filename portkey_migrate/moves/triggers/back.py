@@ -19,25 +19,26 @@ from portkey_migrate.data.pod_files.check import look_into_pods, no_data_ends_wi
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
-from portkey_migrate.moves import kinds, registry, stored_items
+from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
-from portkey_migrate.moves.engine.questions import ask, downtimes_of, refuse_without_operator
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.engine.waiting import check_until
+from portkey_migrate.moves.questions.questions import ask, downtimes_of, refuse_without_operator
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.copies_back import exposures, has_attempt, keeping_in_volumes
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
-from portkey_migrate.moves.rollback.copies_back import exposures, has_attempt, keeping_in_volumes
 from portkey_migrate.moves.rollback.k3s_disks import k3s_disk_of, prove_k3s_disk, why_no_rollback
 from portkey_migrate.moves.rollback.obstacles import obstacles
 from portkey_migrate.moves.rollback.question import data_lost_with_vm, losses_of_a_rollback, lost_writes_warning, rollback_question, work_by_hand
-from portkey_migrate.moves.rollback.reopened_phases import reopen
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
 from portkey_migrate.moves.rollback.without_talos import is_postponed, target_has_ended
 from portkey_migrate.moves.state_machines.lifecycle import RESUME_ROLLBACK
 from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, CONTINUE, ROLLBACK, WAIVE
+from portkey_migrate.moves.subjects.subjects import Subjects
+from portkey_migrate.moves.subjects.waiting import check_until
 from portkey_migrate.moves.triggers.forward import Advance, refuse_outside_window
 from portkey_migrate.moves.triggers.model import Model
+from portkey_migrate.moves.triggers.reopened_phases import reopen
 from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, Rule, rule_of
 
 LEASE_TIMEOUT = 25.0  # seconds for a check that waits for a node to renew its Lease, which it does every 10 s

@@ -12,10 +12,10 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import CheckRecord, Statement, Subject
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.engine import entry_checks
-from portkey_migrate.moves.engine.unfinished import unfinished
-from portkey_migrate.moves.finish import recipe as finish_recipe
+from portkey_migrate.moves.recipes import finish as finish_recipe
 from portkey_migrate.moves.state_machines.triggers import FINISH
+from portkey_migrate.moves.subjects import entry_checks
+from portkey_migrate.moves.subjects.unfinished import unfinished
 from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.model import Model
 from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, Rule

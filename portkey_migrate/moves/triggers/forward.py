@@ -20,16 +20,17 @@ from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import MINUTE, duration
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Subject, Transition
-from portkey_migrate.moves import kinds, stored_items
-from portkey_migrate.moves.engine.entry_checks import checks_of, failure_of, run_check
+from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
-from portkey_migrate.moves.engine.questions import refuse_without_operator
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.rows import is_switchover
-from portkey_migrate.moves.rollback.stored_recipes import row_names
+from portkey_migrate.moves.questions.questions import refuse_without_operator
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.rollback_rows import is_switchover
+from portkey_migrate.moves.recorded.stored_recipes import row_names
 from portkey_migrate.moves.rollback.undos import deleted_objects
 from portkey_migrate.moves.rollback.without_talos import rows_to_complete
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, RESUME
+from portkey_migrate.moves.subjects.entry_checks import checks_of, failure_of, run_check
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.triggers.model import Model
 from portkey_migrate.moves.triggers.rule import Rule, rule_of
 from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins

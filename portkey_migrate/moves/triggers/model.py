@@ -1,4 +1,4 @@
-"""The base class of the triggers. `moves/engine/transitions.py` creates one for each transition, and fires it.
+"""The base class of the triggers. `moves/control/transitions.py` creates one for each transition, and fires it.
 
 The guards run first: the first refusal names the others, and a guard that is left out after it is named too. Then come `record`, `act` and `commit`.
 To follow a move from here, open these three in `forward.py` or `back.py`; `act` calls `Execution.run`.

@@ -10,10 +10,10 @@ from functools import partial
 from portkey_migrate.core.errors import Blocked, NoMethod, Refused
 from portkey_migrate.core.model import Phase, aliases
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
 from portkey_migrate.moves.state_machines.phase import PENDING, SOAKING
 from portkey_migrate.moves.state_machines.triggers import ROLLBACK
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.triggers.back import Rollback
 from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.model import Model

@@ -8,11 +8,11 @@ from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.tasks import REFRESH_TASK, ROLLING
 from portkey_migrate.core.text import listed
+from portkey_migrate.moves.checks.permissions import APPLY_ROLES, FOR_REFRESH, not_granted
 from portkey_migrate.moves.comparison import Record
-from portkey_migrate.moves.engine.questions import ask
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.engine.unfinished import unfinished
-from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, FOR_REFRESH, not_granted
+from portkey_migrate.moves.questions.questions import ask
+from portkey_migrate.moves.subjects.subjects import Subjects
+from portkey_migrate.moves.subjects.unfinished import unfinished
 from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
 from portkey_migrate.moves.triggers.rule import rule_of
 from portkey_migrate.traffic.refresh.discovery import Outdated, of_begun_app, of_entrances, of_stand_in

@@ -15,13 +15,14 @@ from portkey_migrate.data.relocation import checks, way_back
 from portkey_migrate.data.relocation.folders import path_on_node
 from portkey_migrate.data.relocation.placement import silent_machines
 from portkey_migrate.journal.rows import NewRow
-from portkey_migrate.moves import registry, stored_items
-from portkey_migrate.moves.engine.entry_checks import run_check
-from portkey_migrate.moves.engine.questions import ask, downtimes_of
+from portkey_migrate.moves import registry
+from portkey_migrate.moves.questions.questions import ask, downtimes_of
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.stored_recipes import row_names
 from portkey_migrate.moves.rollback.relocations import BegunRelocations, Way
-from portkey_migrate.moves.rollback.stored_recipes import row_names
 from portkey_migrate.moves.state_machines.task import STATES
 from portkey_migrate.moves.state_machines.triggers import ABORT, GIVE_UP
+from portkey_migrate.moves.subjects.entry_checks import run_check
 from portkey_migrate.moves.triggers.back import Rollback
 from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, rule_of
 from portkey_migrate.systems.kube.volume_place import place_of

@@ -1,4 +1,4 @@
-"""The trigger `repeat`: a new transition for work that has not held, or whose values the owner has corrected (`moves/engine/repetitions.py`)."""
+"""The trigger `repeat`: a new transition for work that has not held, or whose values the owner has corrected (`moves/control/repetitions.py`)."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from portkey_migrate.core.items import Item
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Transition
-from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.state_machines.lifecycle import back
 from portkey_migrate.moves.triggers.back import Rollback, _Back
 from portkey_migrate.moves.triggers.rule import rule_of

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import NewRow, Transition
-from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.rollback.copies_back import without_copies
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.copies_back import without_copies
 from portkey_migrate.moves.triggers.back import Continue
 from portkey_migrate.moves.triggers.forward import Advance
 

@@ -9,7 +9,7 @@ from functools import partial
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.trials import tried_app
-from portkey_migrate.moves.engine.questions import ask
+from portkey_migrate.moves.questions.questions import ask
 from portkey_migrate.moves.trial import recipe
 from portkey_migrate.moves.trial.draft import Draft
 from portkey_migrate.moves.triggers.forward import Advance

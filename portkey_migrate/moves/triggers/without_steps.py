@@ -18,12 +18,12 @@ from portkey_migrate.journal.rows import CheckRecord, Statement, Subject
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.by_hand import refuse_unless_gone
 from portkey_migrate.moves.comparison import Record, compare
-from portkey_migrate.moves.engine import entry_checks
 from portkey_migrate.moves.engine.execution import Execution
-from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.kinds import last_server
-from portkey_migrate.moves.rollback.stored_recipes import RollbackRecipe
+from portkey_migrate.moves.questions.questions import ask
+from portkey_migrate.moves.recorded.stored_recipes import RollbackRecipe
 from portkey_migrate.moves.state_machines.triggers import ADOPT, FORGET, REOPEN, RESET, RESOLVE
+from portkey_migrate.moves.subjects import entry_checks
 from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
 from portkey_migrate.moves.triggers.model import Model
 from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, Rule, rule_of

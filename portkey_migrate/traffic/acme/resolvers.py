@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.platform_parts import product_of_image
-from portkey_migrate.apps.network.route_addresses import TRAEFIK
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import Entries, Program, running_programs
 from portkey_migrate.core.cluster.workloads import pod_spec, wanted_pods
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.platform_parts import product_of_image
+from portkey_migrate.inspection.network.route_addresses import TRAEFIK
 from portkey_migrate.systems.traefik import settings_of
 
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet")

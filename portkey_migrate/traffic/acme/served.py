@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.answers import Certificate
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.acme.resolvers import Traefik
 from portkey_migrate.traffic.addresses.pools import external_ips
 

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from portkey_migrate.apps.workloads.in_containers import exec_in
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.errors import NoReply, SendRefused, Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Observation, Plan, Ref
@@ -19,6 +18,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES
 from portkey_migrate.core.ports import TIMED_OUT, CommandResult, System
 from portkey_migrate.core.text import visible
+from portkey_migrate.inspection.workloads.in_containers import exec_in
 from portkey_migrate.traffic.acme import contents
 from portkey_migrate.traffic.acme.contents import Content
 from portkey_migrate.traffic.acme.resolvers import Traefik, counterpart, traefiks_of

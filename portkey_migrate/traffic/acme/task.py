@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from portkey_migrate.apps.platform.provided import pending, task_for_product
-from portkey_migrate.apps.workloads.pod_problems import log_excerpts
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps
 from portkey_migrate.core.errors import LogExcerpt, Unreachable
@@ -22,6 +20,8 @@ from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, CopiedOb
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.platform.provided import pending, task_for_product
+from portkey_migrate.inspection.workloads.pod_problems import log_excerpts
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.acme import stores
 from portkey_migrate.traffic.acme.resolvers import WORKLOADS, Traefik, counterpart, traefiks_of

@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import groupby
 
-from portkey_migrate.apps.network.route_addresses import published_addresses, readable
-from portkey_migrate.apps.objects.node_ports import node_ports_in_use, place_of
-from portkey_migrate.apps.objects.patch_commands import patch_command
-from portkey_migrate.apps.platform.provided import pending, task_for_pool
+from portkey_migrate.apps.copies.node_ports import node_ports_in_use, place_of
+from portkey_migrate.apps.patch_commands import patch_command
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -20,6 +18,8 @@ from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.network.route_addresses import published_addresses, readable
+from portkey_migrate.inspection.platform.provided import pending, task_for_pool
 from portkey_migrate.traffic.addresses import pools
 
 Obstacle = tuple[str, str | Fix]  # why an address cannot move, and the remedy

@@ -6,8 +6,6 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.network.cilium_on_talos import how_to_set, settings_on_talos
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.load_balancer_classes import private_class
 from portkey_migrate.core.cluster.workloads import containers_of
@@ -17,6 +15,8 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.network.cilium_on_talos import how_to_set, settings_on_talos
 from portkey_migrate.systems import cilium
 from portkey_migrate.traffic.addresses import pools
 

@@ -10,10 +10,8 @@ from dataclasses import replace
 from itertools import chain
 
 from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY, PauseSync
-from portkey_migrate.apps.network.route_addresses import current_address, published_addresses
 from portkey_migrate.apps.objects.ownership import RecordManagers, ReturnFields
-from portkey_migrate.apps.platform.product import chosen_name
-from portkey_migrate.apps.storage.volsync import NOT_RECONCILED
+from portkey_migrate.apps.volsync import NOT_RECONCILED
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -28,6 +26,8 @@ from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, CopiedObjects
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.network.route_addresses import current_address, published_addresses
+from portkey_migrate.inspection.platform.product import chosen_name
 from portkey_migrate.traffic.addresses import ingress_services, pools, steps
 from portkey_migrate.traffic.addresses.checks import ONE_ADDRESS, Obstacle, has_released, judge_move
 from portkey_migrate.traffic.addresses.ingress_services import RELEASE, SECOND_SERVICE, counterpart, planned_service

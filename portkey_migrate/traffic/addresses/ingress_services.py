@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from portkey_migrate.apps.network.route_addresses import (
+from portkey_migrate.core.cluster.context import Context, begun_apps
+from portkey_migrate.core.cluster.drained_pods import name_of
+from portkey_migrate.core.cluster.load_balancer_classes import private_class
+from portkey_migrate.core.model import Host, Ref, Side, value_at
+from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.inspection.network.route_addresses import (
     TRAEFIK,
     controller_service,
     current_address,
@@ -13,12 +18,7 @@ from portkey_migrate.apps.network.route_addresses import (
     published_addresses,
     readable,
 )
-from portkey_migrate.apps.platform.product import chosen_name
-from portkey_migrate.core.cluster.context import Context, begun_apps
-from portkey_migrate.core.cluster.drained_pods import name_of
-from portkey_migrate.core.cluster.load_balancer_classes import private_class
-from portkey_migrate.core.model import Host, Ref, Side, value_at
-from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.inspection.platform.product import chosen_name
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.pools import Manifest
 

@@ -5,9 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.platform.installed import commands_for_talos
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -19,6 +16,9 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.core.model.results import CheckResult, block, skip
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.systems import cilium, helm
 from portkey_migrate.systems.talos.documents import documents_of
 from portkey_migrate.traffic.addresses import pools

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from ipaddress import IPv4Network
 
-from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.text import count
+from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.checks import ONE_ADDRESS
 

@@ -5,11 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from itertools import chain
 
-from portkey_migrate.apps.network.kube_vip import kube_vip_addresses
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.nodes.k3s_servers import addresses_of
-from portkey_migrate.apps.platform.installed import IN_THE_PLAN, documents_in
-from portkey_migrate.apps.platform.provided import task_for_pool
+from portkey_migrate.apps.platform.installed import documents_in
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.findings import report
@@ -17,7 +13,12 @@ from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import Plan, Task, value_at
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.talos_settings import taken_over_address
+from portkey_migrate.core.model.tasks import IN_THE_PLAN
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.network.kube_vip import kube_vip_addresses
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
+from portkey_migrate.inspection.platform.provided import task_for_pool
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.pools import Pool
 

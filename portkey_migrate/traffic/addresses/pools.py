@@ -10,12 +10,7 @@ from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.network.route_addresses import published_addresses, readable
-from portkey_migrate.apps.nodes.k3s_servers import address_of
-from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.apps.platform.installed import applied_documents
-from portkey_migrate.apps.platform.provided import task_for_pool
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -24,6 +19,11 @@ from portkey_migrate.core.model import App, Fields, OpenPort, Plan, Task, value_
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import TCP, UDP
 from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.text import digest_of
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.network.route_addresses import published_addresses, readable
+from portkey_migrate.inspection.nodes.k3s_servers import address_of
+from portkey_migrate.inspection.platform.provided import task_for_pool
 
 Manifest = Mapping[str, Any]
 Range = tuple[IPv4Address, IPv4Address]

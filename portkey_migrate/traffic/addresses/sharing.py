@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.addresses import pools
 
 _ACROSS_NAMESPACES = {annotation_path("lbipam.cilium.io/sharing-cross-namespace"): "*"}

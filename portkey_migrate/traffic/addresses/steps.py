@@ -10,9 +10,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import ClassVar
 
+from portkey_migrate.apps.copies.node_ports import fix_for_node_port, node_port_for, patch_for_node_port
 from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.objects.node_ports import fix_for_node_port, node_port_for, patch_for_node_port
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed, SendRefused
@@ -22,6 +21,7 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, O
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
+from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.pools import Manifest
 from portkey_migrate.traffic.addresses.sharing import share_addresses

@@ -12,13 +12,13 @@ from http import HTTPStatus
 from typing import Any, NamedTuple
 from urllib.parse import urljoin, urlsplit
 
-from portkey_migrate.apps.network.route_addresses import current_address, published_addresses
-from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import AppInventory, Host, OpenPort, Ref, Side, value_at
 from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, Answer, Certificate, websocket_handshake
 from portkey_migrate.core.model.inventory import HTTP, TCP, UDP
 from portkey_migrate.core.ports import HttpReply
+from portkey_migrate.inspection.network.route_addresses import current_address, published_addresses
+from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
 from portkey_migrate.systems.kube import kube_of
 
 # ---- places ----

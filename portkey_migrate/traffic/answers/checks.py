@@ -6,8 +6,6 @@ from collections.abc import Collection, Iterator, Sequence
 from http import HTTPStatus
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.apps.workloads.running_app import pods_are_ready
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
@@ -20,6 +18,8 @@ from portkey_migrate.core.model.results import RECORDED_ANSWERS, CheckResult, bl
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import record as answers_record
 from portkey_migrate.traffic.answers.asking import Place, last_certificate, ready_pods_behind

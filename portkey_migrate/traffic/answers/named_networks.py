@@ -9,9 +9,6 @@ from importlib.resources import files
 from ipaddress import IPv4Network
 from typing import NamedTuple, cast
 
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.cluster_networks import networks_of_nodes, pod_network, pods_of, services_of
-from portkey_migrate.apps.workloads.in_containers import run_in
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.named_addresses import networks_in
@@ -22,6 +19,9 @@ from portkey_migrate.core.model import App, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, visible
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.cluster_networks import networks_of_nodes, pod_network, pods_of, services_of
+from portkey_migrate.inspection.workloads.in_containers import run_in
 from portkey_migrate.traffic.network_needs import networks_in_objects
 
 _NO_SETTINGS = re.compile(r"(/host)?/(dev|proc|sys|var/run/secrets)(/|$)")

@@ -11,11 +11,6 @@ from http import HTTPStatus
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.network.network_policies import applies_to, restricts_callers
-from portkey_migrate.apps.network.route_addresses import TRAEFIK
-from portkey_migrate.apps.nodes.k3s_servers import is_server
-from portkey_migrate.apps.platform.provided import task_for_method
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.findings import accepts
@@ -26,6 +21,11 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
 from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, ROLLING
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.network.network_policies import applies_to, restricts_callers
+from portkey_migrate.inspection.network.route_addresses import TRAEFIK
+from portkey_migrate.inspection.nodes.k3s_servers import is_server
+from portkey_migrate.inspection.platform.provided import task_for_method
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import asking
 from portkey_migrate.traffic.answers.asking import (

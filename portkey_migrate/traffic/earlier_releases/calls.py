@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps, is_node_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, lineage_of
@@ -19,6 +17,8 @@ from portkey_migrate.core.model import AppInventory, CalledService, Change, Fiel
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
 from portkey_migrate.traffic.earlier_releases.names import calls_name
 
 _SERVICE_NAME = f"metadata.labels.{escape_key('kubernetes.io/service-name')}"

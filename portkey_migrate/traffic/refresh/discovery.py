@@ -6,8 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.network.network_policies import Manifest, applies_to, digest_of_rules, rules_of
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY_FIELD, RELAY_LABEL, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.core.cluster.workloads import REPLICAS, pod_spec
@@ -15,6 +13,8 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Fields, Observati
 from portkey_migrate.core.model.relays import ACTIVE, OF_ONE_POD, OTHER_SIDE, STANDBY, AppStandIn, Relay, RelayPort
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.network.network_policies import Manifest, applies_to, digest_of_rules, rules_of
 from portkey_migrate.traffic.recipe import TIME_TO_LIVE
 from portkey_migrate.traffic.refresh.steps import COST, Renew, StartNewPods, Update
 from portkey_migrate.traffic.relays.checks import selected_members

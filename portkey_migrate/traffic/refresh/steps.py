@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from portkey_migrate.apps.network.network_policies import rules_of
-from portkey_migrate.apps.storage.helper_pods import OWNERS
-from portkey_migrate.apps.workloads.pod_problems import explain
+from portkey_migrate.apps.pods.helper_pods import OWNERS
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
+from portkey_migrate.inspection.network.network_policies import rules_of
+from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.traffic.relays.objects import DIGEST_FIELD, own_pods
 from portkey_migrate.traffic.stand_ins.steps import StandIn
 

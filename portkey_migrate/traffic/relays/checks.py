@@ -4,9 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.network.network_policies import Manifest
-from portkey_migrate.apps.network.plugins import may_have_cilium
-from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL
@@ -17,6 +14,9 @@ from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, R
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.network.network_policies import Manifest
+from portkey_migrate.inspection.network.plugins import may_have_cilium
+from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance, MakeEntranceSecret, node_ports_of
 from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, DIGEST_FIELD, entrance_secret, own_pods
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeToPolicy, policies_for

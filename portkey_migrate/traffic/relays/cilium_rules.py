@@ -9,15 +9,15 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.network.network_policies import Manifest
-from portkey_migrate.apps.workloads.in_containers import exec_in
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import RELAY_LABEL, to_name
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import AppInventory, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.network.network_policies import Manifest
+from portkey_migrate.inspection.workloads.in_containers import exec_in
 from portkey_migrate.traffic.relays.discovery import service_selects
 
 #: Seconds by which a pause can grow. With the longest pause, that is within the timeout of a step.

@@ -10,8 +10,6 @@ from dataclasses import replace
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.network.network_policies import is_other_policy, pod_keys
 from portkey_migrate.apps.workloads.members import Workload, selected_groups
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.cluster.selectors import selects_labels
@@ -19,6 +17,8 @@ from portkey_migrate.core.cluster.workloads import OWNERS, containers_of, pod_la
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import OF_ONE_POD, Relay, RelayPort
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.network.network_policies import is_other_policy, pod_keys
 
 _POD_NAME, _POD_INDEX = OF_ONE_POD
 _POLICY = "NetworkPolicy"

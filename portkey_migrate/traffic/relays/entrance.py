@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from itertools import count
 from typing import ClassVar
 
-from portkey_migrate.apps.network.plugins import may_have_cilium
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTHORITY, DETOUR, ENTRANCE, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
+from portkey_migrate.inspection.network.plugins import may_have_cilium
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.relays import haproxy, objects
 

@@ -9,13 +9,13 @@ from __future__ import annotations
 from contextlib import suppress
 from functools import partial
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.network.route_addresses import TRAEFIK, is_service_of
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import AppInventory, Change, Host, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.network.route_addresses import TRAEFIK, is_service_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.answers.asking import Place, ask
 from portkey_migrate.traffic.relays import haproxy

@@ -11,10 +11,6 @@ from collections.abc import Mapping, Sequence
 from ipaddress import ip_address
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.nodes.k3s_servers import addresses_of
-from portkey_migrate.apps.nodes.placement import quantity
-from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import (
     AUTHORITY,
@@ -31,6 +27,10 @@ from portkey_migrate.core.cluster.own_pods import Resources
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, NodeInventory, Ref, escape_key, value_at
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
+from portkey_migrate.core.text import digest_of
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
+from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.traffic.relays import haproxy
 
 # ---- fields ----

@@ -9,11 +9,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Literal
 
-from portkey_migrate.apps.network.plugins import may_have_cilium
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import RELAY_LABEL
 from portkey_migrate.core.model import Fields, Observation, Ref, Side
 from portkey_migrate.core.model.relays import Relay
+from portkey_migrate.inspection.network.plugins import may_have_cilium
 from portkey_migrate.traffic.relays import objects
 from portkey_migrate.traffic.relays.entrance import MakeOnce
 from portkey_migrate.traffic.relays.steps import OfRelay

@@ -9,16 +9,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import ClassVar
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.network.network_policies import Manifest, applies_to, is_other_policy, policies_of, restricts_callers
-from portkey_migrate.apps.network.plugins import UNSEEN_BY_CILIUM, may_have_cilium
-from portkey_migrate.apps.storage.helper_pods import COPY_PORT, EXPORT_LABEL, OWNERS
+from portkey_migrate.apps.pods.helper_pods import COPY_PORT, EXPORT_LABEL, OWNERS
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import COPY_LABEL, ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL, RELAY_STATE_LABEL
 from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.steps import Step
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.network.network_policies import Manifest, applies_to, is_other_policy, policies_of, restricts_callers
+from portkey_migrate.inspection.network.plugins import UNSEEN_BY_CILIUM, may_have_cilium
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce, node_ports_of
 from portkey_migrate.traffic.relays.objects import entrance_addresses
 from portkey_migrate.traffic.relays.steps import OfRelay

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.relays import ACTIVE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
+from portkey_migrate.inspection.assignment.objects import labels_of
 from portkey_migrate.traffic.relays.cilium_rules import once_cilium_follows
 from portkey_migrate.traffic.relays.discovery import service_selects
 from portkey_migrate.traffic.relays.steps import ONLY_RELAYS, has_switched

@@ -6,9 +6,6 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import takewhile
 
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.nodes.placement import places_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
@@ -20,6 +17,9 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.nodes.placement import places_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.refresh.discovery import changes_of
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS

@@ -9,11 +9,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.cluster_networks import networks_of_nodes
-from portkey_migrate.apps.network.network_policies import applies_to, is_other_policy, namespace_keys
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.named_addresses import networks_in
@@ -24,6 +19,11 @@ from portkey_migrate.core.model import App, AppInventory, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.cluster_networks import networks_of_nodes
+from portkey_migrate.inspection.network.network_policies import applies_to, is_other_policy, namespace_keys
 from portkey_migrate.traffic.recipe import way_from
 from portkey_migrate.traffic.relays.discovery import read_relays
 from portkey_migrate.traffic.stand_ins.steps import COPIED_KINDS, AddStandIns, StandIn, StandInCopy, StandInNamespace

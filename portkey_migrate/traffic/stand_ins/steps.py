@@ -10,18 +10,18 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from portkey_migrate.apps.network.network_policies import digest_of_rules
-from portkey_migrate.apps.objects.cluster_ips import fix_for_cluster_ip, with_cluster_ip
-from portkey_migrate.apps.objects.copying import StepOnTalos
-from portkey_migrate.apps.objects.metadata import carried_metadata
+from portkey_migrate.apps.copies.cluster_ips import fix_for_cluster_ip, with_cluster_ip
+from portkey_migrate.apps.copies.copying import StepOnTalos
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.apps.objects.object_rules import cleaned
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, LAST_APPLIED, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, decode_step
+from portkey_migrate.inspection.network.network_policies import digest_of_rules
+from portkey_migrate.inspection.objects.metadata import carried_metadata
+from portkey_migrate.inspection.objects.object_rules import cleaned
 from portkey_migrate.traffic.relays.entrance import MakeEntranceSecret
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeStandbyPolicy, MakeToPolicy
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService

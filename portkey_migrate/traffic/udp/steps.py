@@ -7,8 +7,7 @@ import zlib
 from dataclasses import replace
 from itertools import count
 
-from portkey_migrate.apps.nodes.k3s_servers import address_of
-from portkey_migrate.apps.objects.node_ports import node_ports_in_use
+from portkey_migrate.apps.copies.node_ports import node_ports_in_use
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import RELAY_LABEL, own_name
 from portkey_migrate.core.errors import Blocked
@@ -19,6 +18,7 @@ from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import UDP
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.traffic.addresses.pools import Manifest
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce
 

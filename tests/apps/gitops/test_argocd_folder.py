@@ -4,7 +4,6 @@ import json
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.argocd.folder import build
 from portkey_migrate.apps.gitops.folder import FolderRequest
 from portkey_migrate.core.errors import Blocked
@@ -12,6 +11,7 @@ from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.core.plan.commands import with_overrides
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from tests.support.manifests import assigned, manifest, proposed, website
 
 URL, CANARY = "https://github.com/JohnDoe92/homelab-kubernetes-cluster", "ghp_0123456789abcdefghijklmnopqrstuvwxyzAB"

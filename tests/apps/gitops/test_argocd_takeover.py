@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.argocd.checks import gitops_pause_is_tolerated, no_drift_before_release, target_gitops_is_paused
 from portkey_migrate.apps.gitops.argocd.copies import CopyToArgoCd, TakeOverRelease, objects_of_task, return_to_argo_cd
 from portkey_migrate.apps.gitops.argocd.engine import ArgoCd, ResumeSync, StageBackup
@@ -18,6 +17,7 @@ from portkey_migrate.core.items import Check
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from tests.apps.gitops.test_argocd_folder import application, folder_of, installing
 from tests.apps.gitops.test_flux_takeover import system_with
 from tests.support.manifests import manifest, plan, website

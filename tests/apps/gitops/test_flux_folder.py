@@ -5,15 +5,15 @@ import shutil
 import pytest
 import yaml
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder
 from portkey_migrate.apps.gitops.folder import FolderRequest, locate
-from portkey_migrate.commands.session import git_files
+from portkey_migrate.commands.session import git
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.errors import Blocked, Usage
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.tasks import Commands
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from tests.support.flux_homes import flux_home, kustomization, release
 from tests.support.manifests import claim, manifest, proposed, website, workload
 
@@ -174,16 +174,16 @@ def test_folder_from_which_a_cluster_deploys_is_refused(chosen):
 
 
 def test_second_run_removes_only_its_own_outdated_files(tmp_path):
-    git_files.write(folder_of(flux_home()), tmp_path)
+    git.write(folder_of(flux_home()), tmp_path)
     own = tmp_path / "git/clusters/talos/mine.yaml"
     own.write_text("kind: Mine\n")
-    page = git_files.write(folder_of(flux_home(), waiting={"notes"}), tmp_path)
+    page = git.write(folder_of(flux_home(), waiting={"notes"}), tmp_path)
     assert page.removed == ["clusters/talos/kustomization/flux-system/notes.yaml"]
     assert set(tmp_path.rglob("*.*")) == {own, *(tmp_path / "git" / path for path in page.files)}
 
 
 def test_screen_says_that_files_are_current_and_how_to_remove_one(tmp_path):
-    _, same, smaller = (str(git_files.write(folder_of(flux_home(), waiting=apps), tmp_path).blocks(wide=False)) for apps in ((), (), {"notes"}))
+    _, same, smaller = (str(git.write(folder_of(flux_home(), waiting=apps), tmp_path).blocks(wide=False)) for apps in ((), (), {"notes"}))
     assert ("all are up to date" in same, "rm -f" in same) == (True, False)
     assert "rm -f REPOSITORY/clusters/talos/kustomization/flux-system/notes.yaml" in smaller
 
@@ -191,11 +191,11 @@ def test_screen_says_that_files_are_current_and_how_to_remove_one(tmp_path):
 @pytest.mark.parametrize("was_copied", [True, False])
 def test_screen_removes_only_a_file_that_the_checkout_has(tmp_path, was_copied):
     (tmp_path / "checkout/.git").mkdir(parents=True)
-    git_files.write(folder_of(flux_home()), tmp_path)
+    git.write(folder_of(flux_home()), tmp_path)
     if was_copied:
         shutil.copytree(tmp_path / "git", tmp_path / "checkout", dirs_exist_ok=True)
-    page = git_files.write(folder_of(flux_home(), waiting={"notes"}), tmp_path)
-    assert ("rm -f" in str(git_files.compared_with_checkout(page, str(tmp_path / "checkout")).blocks(wide=False))) == was_copied
+    page = git.write(folder_of(flux_home(), waiting={"notes"}), tmp_path)
+    assert ("rm -f" in str(git.compared_with_checkout(page, str(tmp_path / "checkout")).blocks(wide=False))) == was_copied
 
 
 def test_overrides_of_the_plan_are_not_taken_for_patches_of_the_owner():
@@ -210,7 +210,7 @@ def test_file_of_the_operator_is_not_replaced(tmp_path):
     own.parent.mkdir(parents=True)
     own.write_text("kind: Mine\n")
     with pytest.raises(Usage, match=r"has not written git/clusters/talos/kustomization\.yaml"):
-        git_files.write(folder_of(flux_home()), tmp_path)
+        git.write(folder_of(flux_home()), tmp_path)
     assert [file.read_text() for file in tmp_path.rglob("*.yaml")] == ["kind: Mine\n"]
 
 
@@ -219,5 +219,5 @@ def test_link_in_place_of_a_temporary_file_is_not_followed(tmp_path):
     other.write_text("unchanged")
     link.parent.mkdir(parents=True)
     link.symlink_to(other)
-    git_files.write(folder_of(flux_home()), tmp_path)
+    git.write(folder_of(flux_home()), tmp_path)
     assert other.read_text() == "unchanged"

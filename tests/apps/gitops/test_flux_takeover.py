@@ -7,7 +7,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.flux import root
 from portkey_migrate.apps.gitops.flux.engine import Flux
 from portkey_migrate.apps.gitops.flux.objects import needs_of, progress_of
@@ -19,6 +18,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import AppInventory, Observation, Task, unflatten
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.kube.secret import resource_digest
 from tests.support.flux_homes import flux_home, kustomization

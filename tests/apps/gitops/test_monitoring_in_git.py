@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.fence import ReleaseFence
 from portkey_migrate.apps.gitops.argocd.engine import ArgoCd, PauseSync, ResumeSync
 from portkey_migrate.apps.gitops.argocd.folder import build
@@ -19,14 +18,15 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.recipes import applicable
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from tests.apps.gitops import test_argocd_folder as argocd
 from tests.apps.gitops import test_flux_folder as flux
 from tests.apps.gitops.test_argocd_takeover import context_of
-from tests.commands.inspection.test_components import application as deploying
-from tests.commands.inspection.test_components import plan_of
-from tests.commands.inspection.test_platform import home_with
+from tests.planning.test_components import application as deploying
+from tests.planning.test_components import plan_of
+from tests.planning.test_platform import home_with
 from tests.support.flux_homes import kustomization, release
 from tests.support.manifests import manifest, proposed, workload
 from tests.support.vaultwarden import clusters

@@ -6,9 +6,9 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.platform.installed import release_of
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.tasks import Commands
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from tests.apps.gitops import test_argocd_folder as argocd

@@ -8,12 +8,12 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.local_time.copies import MakeZoneFiles, added_for_the_zone, with_time_zone
 from portkey_migrate.apps.objects.choice import copy_objects
-from portkey_migrate.apps.objects.copying import CopyObject
-from portkey_migrate.commands.inspection.simulated_apps import SimulatedObjects
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.planning.for_the_lab.simulated_apps import SimulatedObjects
 from tests.support.accepting import accepting
 from tests.support.manifests import of_release, proposed, workload
 from tests.support.two_clusters import TwoClusters

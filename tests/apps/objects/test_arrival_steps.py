@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.earlier_releases.give_to_helm import GiveToHelm
-from portkey_migrate.apps.images import PinImages, PinImagesAgain
+from portkey_migrate.apps.workloads.images import PinImages, PinImagesAgain
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Change, Member, Observation
@@ -67,7 +67,7 @@ def test_workload_whose_owner_has_applied_its_tag_is_pinned_again_if_the_role_al
     step = PinImagesAgain("Deployment", "shop", "shop")
     assert step in stop_and_start.forward(App("shop", "handover", (), 60.0, 0.0), inventory)["quiesced"]
 
-    monkeypatch.setattr("portkey_migrate.apps.images.running_digests", lambda *_: {"job": "sha256:1"})
+    monkeypatch.setattr("portkey_migrate.apps.workloads.images.running_digests", lambda *_: {"job": "sha256:1"})
     deployment = {"spec": {"template": {"spec": {"containers": CONTAINERS}}}}
     context = context_of(cluster(deployment), cluster(deployment, allowed=may_patch))
     assert [containers[0]["image"] for containers in step.desired(Observation(deployment), context).values()] == images

@@ -5,7 +5,6 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.objects.arrival import with_arrival
 from portkey_migrate.apps.objects.changes import changes_since_prepared
 from portkey_migrate.apps.secrets.discovery import required_secrets
@@ -15,6 +14,7 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Member, Observation
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+from portkey_migrate.inspection.assignment.reading import read_assignment
 from tests.support.fake_cluster import all_objects
 from tests.support.journals import EMPTY_PLAN
 

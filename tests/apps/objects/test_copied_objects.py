@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.gitops.engine import GitOps
-from portkey_migrate.apps.objects.copying import CopyObject
-from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
+from portkey_migrate.apps.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Observation, unflatten
 from tests.support.speedtest import APP, INVENTORY, Clusters, make_object

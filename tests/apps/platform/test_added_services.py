@@ -6,11 +6,11 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate.apps.objects.object_rules import carried_metadata
 from portkey_migrate.apps.platform.seed import SeedObject
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Observation, Task
 from portkey_migrate.core.model.tasks import COPY_SETTINGS
+from portkey_migrate.inspection.objects.object_rules import carried_metadata
 from tests.support.manifests import managed_by, service, workload
 from tests.support.two_clusters import TwoClusters
 

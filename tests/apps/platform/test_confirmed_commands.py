@@ -12,9 +12,9 @@ from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.core.errors import NoTarget, Refused, Usage
 from portkey_migrate.core.model import Phase, PhaseItem
-from portkey_migrate.moves.engine import questions
-from portkey_migrate.moves.engine.phases import Phases
-from portkey_migrate.moves.engine.transitions import Outcome
+from portkey_migrate.moves.control.phases import Phases
+from portkey_migrate.moves.control.transitions import Outcome
+from portkey_migrate.moves.questions import questions
 from tests.support.console import INSTALL, Console
 from tests.support.journals import EMPTY_PLAN
 

@@ -7,7 +7,7 @@ import sqlite3
 import pytest
 
 from portkey_migrate.core.errors import Interrupted, MigrateError, NeedsOperator
-from portkey_migrate.moves.engine.transitions import Outcome
+from portkey_migrate.moves.control.transitions import Outcome
 from tests.support.console import TOKEN, Console
 
 

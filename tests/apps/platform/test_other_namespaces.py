@@ -6,11 +6,8 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.argocd.engine import PauseSync, ResumeSync, StagedSync
 from portkey_migrate.apps.platform import seed
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.products import recognize, unusual_names
 from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.context import Context
@@ -18,7 +15,10 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.data.volumes.checks import rook_namespace
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.moves import registry
+from portkey_migrate.planning.k3s.contents import Contents
+from portkey_migrate.planning.k3s.products import recognize, unusual_names
 from portkey_migrate.traffic.addresses.ingress_address import PauseIngressSync, ReleaseAddress, TakeAddress
 from tests.support.fake_cluster import FakeCluster
 from tests.support.journals import EMPTY_PLAN

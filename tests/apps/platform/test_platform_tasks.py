@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.commands.session import needed_calls
+from portkey_migrate.commands.session import roles
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import Refused, RolledBack
 from portkey_migrate.core.model import Task
-from portkey_migrate.moves.engine.transitions import Outcome
+from portkey_migrate.moves.control.transitions import Outcome
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from tests.apps.platform.clusters import Cluster
 from tests.support.console import Console
@@ -106,7 +106,7 @@ def test_task_that_finds_no_secret_has_failed(console: Console, source: Cluster)
 
 
 def test_roles_include_the_permissions_of_tasks(repo: Path) -> None:
-    calls = {(verb, ref.system, ref.kind) for verb, ref in needed_calls.calls_of_tasks(load_plan(repo))}
+    calls = {(verb, ref.system, ref.kind) for verb, ref in roles.calls_of_tasks(load_plan(repo))}
     assert {
         ("list", "source", "Secret"),
         ("create", "target", "Secret"),

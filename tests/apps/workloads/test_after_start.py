@@ -6,14 +6,14 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.after_start.check import starts_need_no_person
-from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.commands.inspection.connection_wait import connection_wait_lines
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.files import app_entry
-from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.data.downtime import start_fits_the_limit, stop_fits_the_limit
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.planning.files.connection_wait import connection_wait_lines
+from portkey_migrate.planning.files.files import app_entry
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
 from tests.support.homes import answer, context_of, load, write
 from tests.support.manifests import claim, manifest, service, workload
 

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.images import images_are_equal
-from portkey_migrate.apps.nodes.placement import requests_of
-from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, placeholder_spec, with_shares
+from portkey_migrate.apps.pods.placeholder_pods import COMMAND, placeholder_spec, with_shares
+from portkey_migrate.apps.workloads.images import images_are_equal
 from portkey_migrate.apps.workloads.placeholders import MakePlaceholder, PullImages, target_can_run_the_pods
 from portkey_migrate.core.cluster.names import COPY_LABEL
 from portkey_migrate.core.model import Observation, unflatten
+from portkey_migrate.inspection.nodes.placement import requests_of
 from tests.support.fake_clock import FakeClock
 from tests.support.vaultwarden import APP, NAME, clusters, make_object
 

@@ -4,12 +4,12 @@ import base64
 
 import pytest
 
-from portkey_migrate.apps.assignment.assignment import propose
-from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.moves.proposed_methods import propose_methods
+from portkey_migrate.inspection.assignment.assignment import propose
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.planning.k3s.proposed_methods import propose_methods
 from portkey_migrate.systems.kube.mentions import MENTIONS, Mentions
 from tests.support.manifests import claim, ingress, manifest, service, workload
 from tests.support.speedtest import clusters  # noqa: F401 - a fixture

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.workloads.pod_remedies import admit_pod, run_pod
-from portkey_migrate.apps.workloads.pod_security import needs_privileged
+from portkey_migrate.inspection.workloads.pod_security import needs_privileged
 from tests.support.demanding_app import ROLE, all_at_once, first_yaml, home_with, node, pasted, setting
 
 HOSTNAME = "kubernetes.io/hostname"

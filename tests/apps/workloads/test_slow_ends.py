@@ -8,7 +8,7 @@ import pytest
 
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.data.downtime import downtime_fits_the_limit, stop_fits_the_limit
-from portkey_migrate.moves.engine.waiting import check_until
+from portkey_migrate.moves.subjects.waiting import check_until
 from tests.support.fake_clock import FakeClock
 from tests.support.vaultwarden import NOW, clusters
 

@@ -6,7 +6,6 @@ import pytest
 
 from portkey_migrate.apps.fence import close_fence
 from portkey_migrate.apps.fence_policy import BINDING, POLICY
-from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.apps.workloads.running_app import app_runs_on_source
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_its_hosts, awaited_jobs_are_on_target, scalers_are_paused
@@ -15,6 +14,7 @@ from portkey_migrate.core.model import Change, Member
 from portkey_migrate.core.model.inventory import BY_POLICY
 from portkey_migrate.data.downtime import HAS_PROBES, POD_SECONDS, downtime_fits_the_limit, start_fits_the_limit
 from portkey_migrate.data.writers import source_is_quiet, target_is_quiet
+from portkey_migrate.inspection.workloads.pod_problems import explain
 from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest, website, workload
 from tests.support.two_clusters import TwoClusters, controller

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.storage.helper_pods import place_of_app
+from portkey_migrate.apps.pods.helper_pods import place_of_app
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.cluster.workloads import ON_NO_NODE, STOPPED_LABEL
 from portkey_migrate.core.model import Change, Member, Selector, Volume

@@ -14,7 +14,7 @@ import pytest
 from portkey_migrate.commands.cli import subjects, verbs
 from portkey_migrate.commands.session import plan_files, session
 from portkey_migrate.core.errors import Holder, Interrupted, Locked, RolledBack, Usage
-from portkey_migrate.moves.engine.transitions import Outcome
+from portkey_migrate.moves.control.transitions import Outcome
 
 Migrate = Callable[..., Any]
 

@@ -7,7 +7,7 @@ from typing import Any
 from portkey_migrate.core.model import App
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.recipes import stateless
-from portkey_migrate.moves.stored_items import to_data
+from portkey_migrate.moves.recorded.stored_items import to_data
 from tests.support.inventories import make_image, make_inventory
 
 _IMAGES = ("csi-vol-2f1c7d90", "csi-vol-1")

@@ -4,11 +4,11 @@ import pytest
 
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.terminal import Terminal
-from portkey_migrate.commands.report.ending import AppAtTheEnd, Ending, Listed
+from portkey_migrate.commands.report.finish import AppAtTheEnd, Ending, Listed
 from portkey_migrate.core.model import Ref
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.moves.finish.losses import losses_of
-from portkey_migrate.moves.finish.recipe import DISKS
+from portkey_migrate.moves.recipes.finish import DISKS
 
 REMOVED = (
     Ref("target", "Service", "notes", "pm-to-notes"),

@@ -28,7 +28,7 @@ from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.stored_texts import read_fixes
 from portkey_migrate.moves import kinds, methods
-from portkey_migrate.moves.engine.preview import preview
+from portkey_migrate.moves.control.preview import preview
 from tests.commands.report.golden_files import check_golden
 from tests.support.speedtest import APP, INVENTORY, Clusters, clusters, make_object
 

@@ -30,7 +30,7 @@ from portkey_migrate.journal.read import Past
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.stored_texts import read_fixes
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.engine import entry_checks
+from portkey_migrate.moves.subjects import entry_checks
 from tests.commands.report.golden_files import check_golden
 from tests.commands.report.recorded_items import recorded_item
 

@@ -9,7 +9,7 @@ from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status.history import History
 from portkey_migrate.core.model.results import block, ok, warn
 from portkey_migrate.journal.rows import CheckRecord
-from portkey_migrate.moves.engine.entry_checks import failure_of
+from portkey_migrate.moves.subjects.entry_checks import failure_of
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RESULTS = {"first": block("it exists", "delete it"), "fine": ok(), "old": warn("old"), "second": block("no node", "kubectl uncordon NODE")}

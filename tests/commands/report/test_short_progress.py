@@ -23,8 +23,8 @@ from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.journal.expected_downtime import Downtime, Downtimes
 from portkey_migrate.moves import methods, registry
-from portkey_migrate.moves.engine.questions import fill_in
-from portkey_migrate.moves.stored_items import effect_of
+from portkey_migrate.moves.questions.questions import fill_in
+from portkey_migrate.moves.recorded.stored_items import effect_of
 from tests.commands.report.golden_files import check_golden
 from tests.support.inventories import make_image, make_inventory, with_relay
 from tests.support.lab_operator import REPO

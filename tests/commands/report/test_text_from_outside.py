@@ -20,8 +20,8 @@ from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.pages import Lines, Page
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.failures import Failure
+from portkey_migrate.commands.report.lint import Faults
 from portkey_migrate.commands.report.plan import PlanItem, PlanOverview, PlanPreview
-from portkey_migrate.commands.report.plan_faults import Faults
 from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.commands.report.progress.progress import Progress

@@ -2,11 +2,11 @@
 
 import pytest
 
-from portkey_migrate.apps.nodes.waiting import unaccepted_waits
 from portkey_migrate.core.findings import accepts, judge, judged
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.plan.rules import lint
+from portkey_migrate.inspection.nodes.waiting import unaccepted_waits
 from tests.core.plan.conftest import FILES
 
 

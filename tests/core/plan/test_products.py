@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.apps.platform.product import DEFAULTS
 from portkey_migrate.commands.session import session
 from portkey_migrate.core.errors import PlanInvalid
+from portkey_migrate.inspection.platform.product import DEFAULTS
 from tests.core.plan.conftest import FILES, Write
 
 

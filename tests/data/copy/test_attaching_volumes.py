@@ -4,9 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.nodes.node_liveness import nodes_responded
-from portkey_migrate.apps.storage.attachments import claims_on_one_node
-from portkey_migrate.apps.workloads.placeholder_pods import NODES_WITH_IMAGES, RECORDED_BY, name_of
+from portkey_migrate.apps.pods.attachments import claims_on_one_node
+from portkey_migrate.apps.pods.placeholder_pods import NODES_WITH_IMAGES, RECORDED_BY, name_of
 from portkey_migrate.apps.workloads.placeholders import MakePlaceholder
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core.cluster.context import Context
@@ -14,6 +13,7 @@ from portkey_migrate.core.model import Change, Observation, Ref, unflatten, valu
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.downtime import downtime_fits_the_limit
+from portkey_migrate.inspection.nodes.node_liveness import nodes_responded
 from tests.data.copy.test_copies import DONE, FIRST, TIMED, Home, running
 from tests.support.cluster_with_pods import APP
 

@@ -12,7 +12,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_responded
 from portkey_migrate.apps.workloads.scaling import KeepOff
 from portkey_migrate.commands.report.drawing.pages import Command
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
@@ -26,9 +25,10 @@ from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copi
 from portkey_migrate.data.copy.copy_pods import REQUEST
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.volumes.claims import spec_of_copy
+from portkey_migrate.inspection.nodes.node_liveness import app_pods, nodes_responded
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.engine.subjects import _MigrationOfSubject
+from portkey_migrate.moves.subjects.subjects import _MigrationOfSubject
 from tests.support.accepting import accepting
 from tests.support.cluster_with_pods import APP, KEY, Cluster
 from tests.support.fake_clock import FakeClock

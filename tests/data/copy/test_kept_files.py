@@ -20,8 +20,8 @@ from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves.finish.discovery import kept_files, stores
-from portkey_migrate.moves.rollback.copies_back import copy_back, exposures, keeping_in_volumes
-from portkey_migrate.moves.stored_items import to_data
+from portkey_migrate.moves.recorded.copies_back import copy_back, exposures, keeping_in_volumes
+from portkey_migrate.moves.recorded.stored_items import to_data
 from tests.data.copy.test_copies import BACK, DONE, FORWARD, TIMED, Home
 from tests.support.cluster_with_pods import APP, KEY
 

@@ -9,11 +9,6 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.files import app_entry, migration
-from portkey_migrate.commands.inspection.folders import refusals
-from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.session.recovery.from_snapshots import find_snapshot_set
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Refused, Unreachable
@@ -25,14 +20,20 @@ from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.core.model.ways import VolumeSettings
 from portkey_migrate.core.recipes import applicable
 from portkey_migrate.data.disks.steps import data_disks_are_mounted, data_disks_can_move, data_disks_have_left_k3s, require_access_to_disks
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
 from portkey_migrate.machines.talos import discovery
-from portkey_migrate.moves import methods, stored_items
+from portkey_migrate.moves import methods
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.order.needs import Needs
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.rollback.question import work_by_hand
 from portkey_migrate.moves.rollback.without_talos import waits_for_talos
+from portkey_migrate.planning.files.files import app_entry, migration
+from portkey_migrate.planning.files.folders import refusals
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.systems.k3s.mounts import Location
 from tests.support.fake_cluster import FakeCluster
 from tests.support.homes import answer, context_of, home_with_objects, load, planning_case, write

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.commands.rehearsal import sampling
-from tests.commands.inspection import conftest
+from tests.planning import conftest
 from tests.support import message_server
 from tests.support.lab_operator import REPO
 

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.commands.inspection.files import files
-from portkey_migrate.commands.inspection.home import warnings
-from portkey_migrate.commands.inspection.installs import wanted
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.commands.session.prompts import Prompter
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.moves import registry
+from portkey_migrate.planning.files.files import files
+from portkey_migrate.planning.home import warnings
+from portkey_migrate.planning.platform.installs import wanted
 from tests.support.homes import home as home_of
 from tests.support.lab_operator import lab_operator
 

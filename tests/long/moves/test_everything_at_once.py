@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from portkey_migrate.commands.cli.main import main
-from portkey_migrate.commands.inspection import example
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.commands.session.session import Prompter
 from portkey_migrate.journal import read
+from portkey_migrate.planning.files import example
 from tests.long.moves.owner import K3S, owner_of
 from tests.long.moves.plans import one_vm
 from tests.support.lab_operator import lab_operator

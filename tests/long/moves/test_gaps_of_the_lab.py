@@ -7,10 +7,10 @@ import pytest
 import yaml
 
 from portkey_migrate.commands.cli.main import main
-from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.lab.gitops.argocd_sync import contains
+from portkey_migrate.planning.k3s.contents import Contents
 from tests.long.moves.test_own_home import own
 from tests.support.homes import home as lab_home
 from tests.support.manifests import manifest

@@ -8,13 +8,13 @@ from functools import cache
 
 import pytest
 
-from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.rehearsal import crash_points, printed_commands, repeated_advance, run
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.journal import read
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.machines.machine import ISO
 from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.planning.home import Home
 from tests.support import homes
 from tests.support.lab_operator import REPO
 from tests.support.lab_worlds import new_world

@@ -12,15 +12,15 @@ import pytest
 import yaml
 
 from portkey_migrate.commands.cli.main import main
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.home import Home
-from portkey_migrate.commands.inspection.simulation import simulation
 from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.commands.inspection.test_simulation import home_with_a_shop
+from portkey_migrate.planning.for_the_lab.simulation import simulation
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
 from tests.homes.conftest import CASES
+from tests.planning.test_simulation import home_with_a_shop
 from tests.support.homes import answer, home_with_objects, write
 from tests.support.homes import home as lab_home
 from tests.support.lab_operator import canary, encodings, lab_operator

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.apps.storage import volsync as storage_volsync
+from portkey_migrate.apps import volsync as storage_volsync
 from portkey_migrate.core.model import Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.data import backups

@@ -21,9 +21,9 @@ from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.storage.records import count
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.engine import late_requests
 from portkey_migrate.moves.engine.sender import Sender
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.systems.kube import operation
 from portkey_migrate.systems.kube.api import Kube
 from tests.long.mutation.lab_run import LabRun, RunResult

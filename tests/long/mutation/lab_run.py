@@ -21,8 +21,8 @@ from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.controllers import attachments
 from portkey_migrate.lab.world import Simulation
-from tests.commands.inspection.conftest import home as home_of
-from tests.commands.inspection.test_written_plans import write
+from tests.planning.conftest import home as home_of
+from tests.planning.test_written_plans import write
 
 REPOSITORY = Path(__file__).parents[3]
 APP = "vaultwarden"

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.apps.nodes import node_liveness
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Item
@@ -16,6 +15,7 @@ from portkey_migrate.data import writers
 from portkey_migrate.data.copy import copies
 from portkey_migrate.data.copy import steps as copy_steps
 from portkey_migrate.data.databases import servers
+from portkey_migrate.inspection.nodes import node_liveness
 from portkey_migrate.lab.verdict import data_audit
 from tests.long.mutation import disturbances
 from tests.long.mutation.lab_run import LabRun, RunResult

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from portkey_migrate.apps.gitops.argocd import engine as argocd
-from portkey_migrate.apps.nodes import node_liveness
 from portkey_migrate.apps.workloads import scaling
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core.cluster.context import Context
@@ -16,6 +15,7 @@ from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import Change
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.data import writers
+from portkey_migrate.inspection.nodes import node_liveness
 from tests.long.mutation import disturbances
 from tests.long.mutation.lab_run import LabRun
 from tests.long.mutation.mutation import (

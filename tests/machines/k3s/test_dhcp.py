@@ -5,11 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.apps.network.dhcp_servers import serves_dhcp
-from portkey_migrate.commands.inspection.home import left_out
 from portkey_migrate.core.cluster.programs import Program
 from portkey_migrate.core.model.hardware import Hardware, Link
+from portkey_migrate.inspection.network.dhcp_servers import serves_dhcp
 from portkey_migrate.machines.k3s.dhcp import stopped_servers
+from portkey_migrate.planning.home import left_out
 from tests.machines.k3s.three_servers import server
 from tests.support import homes
 from tests.support.accepting import accepting

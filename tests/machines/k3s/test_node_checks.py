@@ -9,8 +9,6 @@ from typing import Any, cast
 
 import pytest
 
-from portkey_migrate.apps.assignment.pods import interrupted_apps
-from portkey_migrate.apps.nodes.placement import quantity, requests_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import RELAY_LABEL
 from portkey_migrate.core.migration import PlannedCall
@@ -21,6 +19,8 @@ from portkey_migrate.core.model.inventory import Database
 from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.plan.times import parse_window
+from portkey_migrate.inspection.assignment.pods import interrupted_apps
+from portkey_migrate.inspection.nodes.placement import quantity, requests_of
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.registry import CHECKS, check_by_id
 from portkey_migrate.moves.state_machines.node import CONVERSION, DRAIN

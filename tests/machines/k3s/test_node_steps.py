@@ -16,8 +16,8 @@ from portkey_migrate.machines.drain import Drain, RestartPod
 from portkey_migrate.machines.k3s.hosts import CopyK3sEtcdSnapshot, DisableK3s, JoinThrough, K3sEtcdSnapshot, KeepK3sStopped, StartK3s, StopK3s
 from portkey_migrate.machines.k3s.reboots import LockKured, stop_updates
 from portkey_migrate.machines.nodes import Cordon, RestoreLabelsAndTaints
-from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.readiness import permissions
+from portkey_migrate.moves.checks import permissions
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.systems.k3s.k3s_service import K3sService
 from tests.machines.k3s.three_servers import Home, server
 

@@ -14,8 +14,8 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import MachineSettings, Node, NodeInventory
 from portkey_migrate.core.ports import CommandResult, HttpReply
 from portkey_migrate.machines.proxmox.checks import privileges_for
+from portkey_migrate.moves.checks.permissions import calls_of
 from portkey_migrate.moves.methods import METHODS
-from portkey_migrate.moves.readiness.permissions import calls_of
 from portkey_migrate.systems.k3s.k3s_service import K3sService
 from tests.support.fake_clock import clock_of_checks
 from tests.support.journals import EMPTY_PLAN

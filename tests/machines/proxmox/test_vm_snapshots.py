@@ -15,7 +15,8 @@ from portkey_migrate.core.model import Change, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.lab.pve.vms import Snapshot
 from portkey_migrate.machines.proxmox.snapshots import VM_SNAPSHOTS_TASK, DropOldSnapshot, VmSnapshot
-from portkey_migrate.moves import methods, registry, stored_items
+from portkey_migrate.moves import methods, registry
+from portkey_migrate.moves.recorded import stored_items
 from tests.support.planned_worlds import PlannedWorld
 
 KEY = "pm-1a2b-9"

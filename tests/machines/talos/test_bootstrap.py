@@ -15,11 +15,11 @@ from portkey_migrate.core.model import Cluster, Node, Plan, Task
 from portkey_migrate.core.ports import Attended, CommandResult, Ports
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.machines.talos.steps import BOOTSTRAP
-from portkey_migrate.moves.engine.clusters import Clusters
-from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.engine.transitions import Outcome, Transitions
+from portkey_migrate.moves.control.clusters import Clusters
+from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.readiness.blockers import stranded_apps
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.systems.kube import api
 from portkey_migrate.systems.settings import KubeContext, load_settings
 from tests.machines.talos.conftest import FACTS, SETTINGS

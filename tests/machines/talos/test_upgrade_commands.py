@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from portkey_migrate.commands.session.talos_files import write_folder
+from portkey_migrate.commands.session.talos import write_folder
 from portkey_migrate.machines.talos.patch_files import Machine
 from portkey_migrate.systems.talos.configuration import Setup
 

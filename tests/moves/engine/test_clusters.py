@@ -15,7 +15,7 @@ from portkey_migrate.core.model import App, Cluster, Phase, Plan, Task
 from portkey_migrate.core.ports import Ports
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.engine.clusters import Clusters
+from portkey_migrate.moves.control.clusters import Clusters
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.systems.local.real import RealIds, RealRun, RealTasks, RealTransport
 from tests.support.fake_clock import FakeClock

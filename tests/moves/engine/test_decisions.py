@@ -4,9 +4,10 @@ from itertools import product
 
 import pytest
 
-from portkey_migrate.moves.engine import next_action, rollback_kind
+from portkey_migrate.moves.control import rollback_kind
+from portkey_migrate.moves.control.rollback_kind import RollbackFacts, RollbackKind
+from portkey_migrate.moves.engine import next_action
 from portkey_migrate.moves.engine.next_action import Action, LateRequest, Look
-from portkey_migrate.moves.engine.rollback_kind import RollbackFacts, RollbackKind
 
 EITHER = (False, True)
 LOOKS = [Look(*facts) for facts in product(("before", "after", "elsewhere"), EITHER, EITHER, LateRequest, EITHER)]

@@ -9,7 +9,7 @@ from portkey_migrate.commands.cli.run_command import SharedOptions
 from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.model import Need, Phase, PhaseItem, Task
 from portkey_migrate.core.model.tasks import TALOS_RUNS
-from portkey_migrate.moves.engine.phases import Phases
+from portkey_migrate.moves.control.phases import Phases
 from tests.support import toy_moves
 from tests.support.toy_moves import APP, PLAN, run_until_done
 

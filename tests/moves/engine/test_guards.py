@@ -20,9 +20,9 @@ from portkey_migrate.core.model.results import block, ok
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import kinds, methods, registry
+from portkey_migrate.moves.control.phases import Phases
+from portkey_migrate.moves.control.transitions import Transitions
 from portkey_migrate.moves.engine.execution import Execution
-from portkey_migrate.moves.engine.phases import Phases
-from portkey_migrate.moves.engine.transitions import Transitions
 from portkey_migrate.moves.state_machines import app, node, task
 from portkey_migrate.moves.state_machines import phase as phase_lifecycle
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE

@@ -9,10 +9,10 @@ import pytest
 
 from portkey_migrate.apps.gitops.argocd.engine import ResumeSync
 from portkey_migrate.apps.gitops.flux.steps import ResumeFlux
-from portkey_migrate.apps.platform.shared_deployers import waiting_for
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.inventory import SharedDeployer
+from portkey_migrate.inspection.platform.shared_deployers import waiting_for
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.engine.sender import _external_change
 from tests.support import toy_system

@@ -10,8 +10,8 @@ from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core import items
 from portkey_migrate.core.model.relays import Relay, RelayPort
 from portkey_migrate.journal.rows import NewRow
-from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.rollback.rows import place_of_data
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.rollback_rows import place_of_data
 from portkey_migrate.moves.rollback.waivers import before_talos_returns
 from portkey_migrate.moves.rollback.without_talos import postponed
 from portkey_migrate.traffic.relays.steps import OpenTo

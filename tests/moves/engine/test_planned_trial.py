@@ -14,10 +14,11 @@ from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.model.trials import JUDGING_STEP, trial_task
 from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.moves import methods, registry
-from portkey_migrate.moves.engine import transitions, trial_run
-from portkey_migrate.moves.engine.preview import preview
+from portkey_migrate.moves.control import transitions
+from portkey_migrate.moves.control.preview import preview
 from portkey_migrate.moves.recipes.all_at_once import BEGIN
 from portkey_migrate.moves.trial import recipe
+from portkey_migrate.moves.trial_runs import trial_run
 from tests.support import toy_system
 from tests.support.accepting import accepting
 from tests.support.toy_moves import APP, ConfirmingOperator, advance, rollback

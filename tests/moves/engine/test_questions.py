@@ -21,11 +21,11 @@ from portkey_migrate.journal.expected_downtime import Downtime, Downtimes
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.moves.engine.execution import resumed_event
 from portkey_migrate.moves.engine.outage_record import OutageEvents
-from portkey_migrate.moves.engine.questions import fill_in, refuse_without_operator
 from portkey_migrate.moves.methods import METHODS
+from portkey_migrate.moves.questions.questions import fill_in, refuse_without_operator
+from portkey_migrate.moves.recorded.stored_items import to_data
 from portkey_migrate.moves.rollback.question import question_about_all, rollback_question
 from portkey_migrate.moves.state_machines.node import CONVERTED
-from portkey_migrate.moves.stored_items import to_data
 from portkey_migrate.moves.triggers.back import Rollback
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import Route
 from tests.support.fake_clock import FakeClock

@@ -12,8 +12,8 @@ from portkey_migrate.commands.session.session import Connections, Session
 from portkey_migrate.core.errors import MigrateError, Refused, Usage
 from portkey_migrate.core.model import Need, Node, Phase, PhaseItem
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.engine.phases import Phases
-from portkey_migrate.moves.engine.transitions import Outcome
+from portkey_migrate.moves.control.phases import Phases
+from portkey_migrate.moves.control.transitions import Outcome
 from portkey_migrate.moves.kinds import lifecycle
 from tests.support.toy_moves import APP, PLAN, Harness, Ids, advance, rollback, run_until_done
 

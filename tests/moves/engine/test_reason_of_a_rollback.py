@@ -3,7 +3,7 @@
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.progress.short_progress import ShortProgress
 from portkey_migrate.core.items import Question
-from portkey_migrate.moves.engine.transitions import Transitions
+from portkey_migrate.moves.control.transitions import Transitions
 from tests.support.toy_moves import ConfirmingOperator
 
 

@@ -8,8 +8,8 @@ import pytest
 
 from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.model import Phase
-from portkey_migrate.moves.engine.phases import Phases
-from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.control.phases import Phases
+from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.rule import rule_of
 from tests.support.toy_moves import PLAN, ConfirmingOperator, Harness, advance

@@ -12,9 +12,8 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Need
 from portkey_migrate.core.model.results import block
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.rollback import reopened_phases
 from portkey_migrate.moves.state_machines.phase import PHASE
-from portkey_migrate.moves.triggers import without_steps
+from portkey_migrate.moves.triggers import reopened_phases, without_steps
 from portkey_migrate.moves.triggers.phase import AdvancePhase
 
 

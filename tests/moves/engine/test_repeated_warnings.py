@@ -12,7 +12,7 @@ from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.core.model import Phase, PhaseItem
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.engine.repeated_warnings import RepeatedWarnings
+from portkey_migrate.moves.control.repeated_warnings import RepeatedWarnings
 from portkey_migrate.moves.kinds import lifecycle
 from tests.support.toy_moves import PLAN, Ids, advance, run_until_done
 

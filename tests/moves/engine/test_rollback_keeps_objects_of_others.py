@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from portkey_migrate.core.model import Ref
-from portkey_migrate.moves.engine.transitions import Outcome
+from portkey_migrate.moves.control.transitions import Outcome
 from tests.support.toy_moves import Harness, advance, rollback, run_until_done
 
 A = Ref("source", "Thing", "", "a")

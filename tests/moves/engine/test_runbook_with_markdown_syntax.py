@@ -5,8 +5,8 @@ from __future__ import annotations
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.moves.recorded.stored_items import to_data
 from portkey_migrate.moves.rollback import runbook
-from portkey_migrate.moves.stored_items import to_data
 from tests.support.fake_clock import FakeClock
 from tests.support.toy_system import Put, ToySystem
 

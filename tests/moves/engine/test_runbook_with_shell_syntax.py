@@ -16,8 +16,8 @@ from portkey_migrate.apps.fence import Fence
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.moves.recorded.stored_items import to_data
 from portkey_migrate.moves.rollback import runbook
-from portkey_migrate.moves.stored_items import to_data
 from portkey_migrate.systems.kube.kubectl_commands import commands_for
 
 NAMES = [

@@ -13,8 +13,8 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.moves import methods
-from portkey_migrate.moves.engine import preview
-from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL
+from portkey_migrate.moves.control import preview
+from portkey_migrate.moves.subjects.waiting import RETRY_INTERVAL
 from tests.support import toy_system
 from tests.support.toy_moves import Harness, advance, rollback, run_until_done
 

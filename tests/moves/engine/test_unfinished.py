@@ -11,7 +11,7 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.engine import execution
-from portkey_migrate.moves.engine.unfinished import Unfinished
+from portkey_migrate.moves.subjects.unfinished import Unfinished
 from tests.moves.engine.test_unanswered import forward
 from tests.support import toy_system
 from tests.support.toy_moves import Harness, advance, run_until_done

@@ -10,9 +10,9 @@ import pytest
 
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
-from portkey_migrate.moves.engine.run import Hooks, Run
 from portkey_migrate.moves.engine.sender import Sender
-from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL, repeat_until_final
+from portkey_migrate.moves.run import Hooks, Run
+from portkey_migrate.moves.subjects.waiting import RETRY_INTERVAL, repeat_until_final
 from tests.support.fake_clock import FakeClock
 
 

@@ -5,7 +5,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model.results import not_yet
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.engine.entry_checks import MAX_WAIT, run_checks
+from portkey_migrate.moves.subjects.entry_checks import MAX_WAIT, run_checks
 from tests.support.fake_clock import FakeClock
 
 

@@ -6,7 +6,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from portkey_migrate.apps.storage.postgres import FENCED
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.migration import NothingBegun
@@ -14,8 +13,9 @@ from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.data.cloudnative_pg.replication import AdmitClients, EndInstances, Follow, Promote, StopWrites
 from portkey_migrate.data.copy.copies import Copies
 from portkey_migrate.data.copy.steps import CopyVolume
+from portkey_migrate.inspection.storage.postgres import FENCED
 from portkey_migrate.journal.rows import NewRow, Row
-from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.rollback import runbook
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
 from tests.support.journals import EMPTY_PLAN

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.core.model import Phase
 from portkey_migrate.core.model.plan import PhaseItem
 from portkey_migrate.moves.evening.pulls import images_to_pull

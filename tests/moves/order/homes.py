@@ -2,14 +2,14 @@
 
 from dataclasses import dataclass
 
-from portkey_migrate.apps.assignment.assignment import assign
-from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.home import Home
-from portkey_migrate.commands.inspection.obstacles import obstacles_of
 from portkey_migrate.commands.report.obstacles import sentence
+from portkey_migrate.inspection.assignment.assignment import assign
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.moves.order.needs import Needs
 from portkey_migrate.moves.order.proof import follow
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
+from portkey_migrate.planning.order.obstacles import obstacles_of
 from tests.support.homes import answer, load, write
 from tests.support.manifests import claim, manifest, of_kustomization, website
 

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from portkey_migrate.commands.inspection.obstacles import about_groups
+from portkey_migrate.planning.order.obstacles import about_groups
 from tests.moves.order.homes import App, Machine, Planned
 from tests.support.manifests import workload
 

@@ -5,16 +5,16 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.apps.nodes.on_talos import named_nodes
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.workloads.admission import node_selectors_match
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.files import migration
-from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.core.model import Cluster, Node, NodeInventory, Observation, Plan
 from portkey_migrate.core.plan.rules import lint
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.inspection.nodes.on_talos import named_nodes
 from portkey_migrate.machines.recipes import convert, convert_stopped
+from portkey_migrate.planning.files.files import migration
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
 from tests.moves.order.homes import HOSTNAME, App, Machine, Planned
 from tests.support.speedtest import clusters  # noqa: F401 (a fixture)
 

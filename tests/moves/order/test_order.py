@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.nodes.placement import Place
 from portkey_migrate.core.sizes import GIB
+from portkey_migrate.inspection.nodes.placement import Place
 from tests.moves.order.homes import GPU, HOSTNAME, App, Machine, Planned
 from tests.support.accepting import accepting
 from tests.support.manifests import claim, manifest, website, workload

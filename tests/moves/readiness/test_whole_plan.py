@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Cluster, Node, Phase, PhaseItem, Plan
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.readiness import whole_plan
+from portkey_migrate.moves.checks import whole_plan
 
 NODES = {name: Node(name, 100, "controlplane") for name in ("metal0", "metal1")}
 PHASES = tuple(Phase(name, "", ((PhaseItem(f"node/{name}", "joined"),),)) for name in NODES)

@@ -12,8 +12,8 @@ from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.recipes import applicable
 from portkey_migrate.core.steps import Step
 from portkey_migrate.moves.methods import METHODS
+from portkey_migrate.moves.recorded.stored_items import from_data, to_data
 from portkey_migrate.moves.registry import CHECKS
-from portkey_migrate.moves.stored_items import from_data, to_data
 from tests.support import vaultwarden
 from tests.support.inventories import with_relay
 from tests.support.vaultwarden import APP

@@ -9,7 +9,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Member, Task, Volume
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.data.copy.copies import FIRST, Pass
-from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.trial import recipe
 from portkey_migrate.moves.trial.draft import read_draft
 from portkey_migrate.moves.trial.isolation import POLICIES_OF_A_CLUSTER

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.network.network_policies import applies_to
 from portkey_migrate.core.cluster.names import COPY_LABEL
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.core.model.trials import JUDGING_STEP
+from portkey_migrate.inspection.network.network_policies import applies_to
 from portkey_migrate.moves.trial.isolation import TO_RECEIVERS, Isolation
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe
 from portkey_migrate.moves.trial.steps import RemoveFromTrial, StartTrialPod

@@ -11,7 +11,7 @@ from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.exports import repository
-from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.trial import recipe
 from portkey_migrate.moves.trial.draft import read_draft
 from portkey_migrate.moves.trial.verdict import Sighting, verdict

@@ -10,7 +10,7 @@ from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job
 from portkey_migrate.data.exports.steps import BackUpVolume
-from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves.subjects.waiting import repeat_until_final
 from portkey_migrate.moves.trial.exports import MeasureRoom, RestoreForTrial
 from portkey_migrate.moves.trial.isolation import Isolation
 from portkey_migrate.moves.trial.steps import ASKER, PROVER, JudgeTrial, MakeTrialNamespace, RemoveFromTrial, StartProver, StopTrialPod

@@ -5,14 +5,14 @@ import subprocess
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import read_objects
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.secrets.steps import CopySecret
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import NotServed, SendRefused
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.objects import read_objects
 from portkey_migrate.systems.kube import catalog, kubectl_commands
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.kube.exported import ExportedKube, export

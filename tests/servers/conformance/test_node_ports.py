@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.systems.kube.api import Kube

@@ -7,7 +7,7 @@ from itertools import count
 
 import pytest
 
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.objects.ownership import RecordManagers, ReturnFields
 from portkey_migrate.core.cluster.managed_fields import has_fields_to_return
 from portkey_migrate.core.model import Change, Ref

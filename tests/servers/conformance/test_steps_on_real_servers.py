@@ -17,8 +17,8 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.namespace import CloseNamespace
-from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY, MARK
 from portkey_migrate.core.errors import Interrupted
@@ -32,13 +32,13 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import NewRow, Row, Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.engine.batches import _batch_of
-from portkey_migrate.moves.engine.run import Hooks, Run
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.recipes import stop_and_start
-from portkey_migrate.moves.rollback.rows import rollback_rows
-from portkey_migrate.moves.stored_items import from_data, to_data
+from portkey_migrate.moves.recorded.rollback_rows import rollback_rows
+from portkey_migrate.moves.recorded.stored_items import from_data, to_data
+from portkey_migrate.moves.run import Hooks, Run
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.kube.catalog import kind_of, url
 from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTransport

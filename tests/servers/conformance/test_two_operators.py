@@ -8,7 +8,7 @@ from collections import Counter
 import pytest
 
 from portkey_migrate.commands.rehearsal import processes, sampling
-from portkey_migrate.moves.engine import questions
+from portkey_migrate.moves.questions import questions
 from tests.servers.conformance.cluster import Cluster
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep", "network")

@@ -20,7 +20,7 @@ from portkey_migrate.systems.settings import Settings
 from tests.servers.services.conftest import get, messages
 
 if TYPE_CHECKING:
-    from portkey_migrate.moves.engine.subjects import Subjects
+    from portkey_migrate.moves.subjects.subjects import Subjects
 
 pytestmark = pytest.mark.world("subprocess", "sleep")
 

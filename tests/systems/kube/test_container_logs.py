@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.apps.workloads.pod_problems import log_excerpts
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Ref
+from portkey_migrate.inspection.workloads.pod_problems import log_excerpts
 from portkey_migrate.systems.kube.secret import masked_text
 from tests.support.journals import EMPTY_PLAN
 from tests.systems.api_servers import Api, error_reply, reply

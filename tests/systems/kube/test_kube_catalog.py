@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import read_cluster, read_objects
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, kind_name
+from portkey_migrate.inspection.assignment.objects import read_cluster, read_objects
 from tests.systems.api_servers import discovery_entry, discovery_reply, error_reply, reply
 
 MOUSE = Ref("source", "Mouse.example.org", "house", "jerry")

@@ -14,7 +14,7 @@ from portkey_migrate.core.model import Change
 from portkey_migrate.core.model.results import not_yet, ok
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.journal import waits
-from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves.subjects.waiting import repeat_until_final
 from portkey_migrate.traffic.recipe import Traffic
 from portkey_migrate.traffic.relays.cilium_rules import LONGEST_LAG, once_cilium_follows
 from portkey_migrate.traffic.relays.steps import LeadBack, Settle

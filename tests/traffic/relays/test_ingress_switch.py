@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.ports import HttpReply
-from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves.subjects.waiting import repeat_until_final
 from portkey_migrate.traffic.recipe import Traffic
 from portkey_migrate.traffic.relays import haproxy
 from portkey_migrate.traffic.relays.ingress_switch import AwaitTraefik

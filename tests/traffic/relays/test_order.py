@@ -15,7 +15,8 @@ from portkey_migrate.core.model.relays import BY_RELAYS, Relay, RelayPort
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import NewRow
-from portkey_migrate.moves import methods, stored_items
+from portkey_migrate.moves import methods
+from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.rollback.without_talos import needs_talos, waits_for_talos
 from portkey_migrate.traffic.relays.beside_apps import EndBridge
 from portkey_migrate.traffic.relays.selections import RestoreSelector, SelectOnlyRelays

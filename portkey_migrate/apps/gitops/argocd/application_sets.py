@@ -10,10 +10,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from copy import deepcopy
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import Object, annotations_of
 from portkey_migrate.apps.gitops.argocd.applications import IN_CLUSTER, destination_on_talos, generators_in, tolerates_pause
 from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.model import flatten, split_path, value_at
+from portkey_migrate.inspection.assignment.objects import Object, annotations_of
 from portkey_migrate.systems.helm import texts_in
 
 #: It marks an ApplicationSet that comes from K3s, and lists the Applications that `git-takes-over` waits for.

@@ -6,11 +6,8 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import Object
-from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.platform.carried import carried_settings
-from portkey_migrate.apps.platform.shared_deployers import resource_name
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTOMATED
 from portkey_migrate.core.hints import Fix
@@ -19,6 +16,9 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.platform.shared_deployers import resource_name
 
 _REFRESH = "argocd.argoproj.io/refresh"
 REFRESH: Fields = {annotation_path(_REFRESH): "normal"}

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.gitops.argocd.applications import (
     RESPECT_IGNORED,
     generator_of,
@@ -17,8 +16,6 @@ from portkey_migrate.apps.gitops.argocd.applications import (
 )
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.gitops.argocd.ignoring import lines_to_ignore
-from portkey_migrate.apps.platform.provided import pending, task_for_kind, task_for_method
-from portkey_migrate.apps.platform.shared_deployers import resource_name, waiting_for
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD, STAND_IN_FIELD
@@ -29,6 +26,9 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.platform.provided import pending, task_for_kind, task_for_method
+from portkey_migrate.inspection.platform.shared_deployers import resource_name, waiting_for
 
 _PAUSE_CONFIRMED_AFTER = 2.0  # seconds; an ApplicationSet reverts a pause within 20 to 40 ms (facts/argo-cd#changes-to-generated-applications)
 _COMMIT = FileEdit("commit to the ApplicationSet, below spec", "ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]")

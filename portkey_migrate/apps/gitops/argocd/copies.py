@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, labels_of
-from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.gitops.argocd.applications import (
     applications_of_apps,
     destination_on_talos,
@@ -15,10 +14,8 @@ from portkey_migrate.apps.gitops.argocd.applications import (
     with_policy,
 )
 from portkey_migrate.apps.gitops.engine import installed_apps, tasks_for_git
-from portkey_migrate.apps.objects.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.objects.ownership import IN_ARGO_CD, NOBODY, ReturnFields
 from portkey_migrate.apps.platform.carried import installation_of
-from portkey_migrate.apps.platform.shared_deployers import recorded_policies
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTOMATED, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
@@ -28,6 +25,9 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import OnRollback, Retry
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, labels_of
+from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.inspection.platform.shared_deployers import recorded_policies
 
 COPY_APPLICATIONS = "copy-applications"
 _SECRET_TYPE = "argocd.argoproj.io/secret-type"  # noqa: S105 - the name of a label

@@ -12,7 +12,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.fence import was_released
 from portkey_migrate.apps.gitops.argocd import copies, root
 from portkey_migrate.apps.gitops.argocd.applications import REFRESH, is_automated, progress_of, words_of
@@ -20,11 +19,7 @@ from portkey_migrate.apps.gitops.argocd.folder import KINDS, build
 from portkey_migrate.apps.gitops.argocd.inline import has_inline_settings
 from portkey_migrate.apps.gitops.engine import GitOps, is_installed_by_the_plan
 from portkey_migrate.apps.gitops.folder import ROOT
-from portkey_migrate.apps.network.route_addresses import object_if_served
 from portkey_migrate.apps.objects.choice import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
-from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
-from portkey_migrate.apps.platform.product import chosen_name, listing
-from portkey_migrate.apps.platform.shared_deployers import objects_of, others_among, recorded_policies, resource_name, waiting_for
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MARK_FIELD
 from portkey_migrate.core.errors import Blocked
@@ -38,6 +33,11 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import Sharing, Step
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.route_addresses import object_if_served
+from portkey_migrate.inspection.objects.object_rules import is_unknown, rule_of
+from portkey_migrate.inspection.platform.product import chosen_name, listing
+from portkey_migrate.inspection.platform.shared_deployers import objects_of, others_among, recorded_policies, resource_name, waiting_for
 
 # ---- steps ----
 

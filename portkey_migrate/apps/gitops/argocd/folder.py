@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterator, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.gitops.argocd import application_sets
 from portkey_migrate.apps.gitops.argocd.applications import (
     IGNORED_PAUSE,
@@ -32,6 +31,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import looks_secret
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 from portkey_migrate.systems.helm import Installation, address_requests
 from portkey_migrate.systems.kube.helm_values import UNREADABLE, chart_source, overridden_spec, overridden_values
 

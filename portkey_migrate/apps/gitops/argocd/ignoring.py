@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.gitops.argocd.applications import RESPECT_IGNORED
 from portkey_migrate.core.model import value_at
+from portkey_migrate.inspection.assignment.objects import Object
 
 
 def lines_to_ignore(application: Object, rule: Sequence[str]) -> Iterator[str]:

@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from copy import deepcopy
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import Object, annotations_of
 from portkey_migrate.apps.gitops.argocd.applications import destination_on_talos, generators_in, names_a_cluster, sources_of
 from portkey_migrate.apps.gitops.repository import PlainValues, without_comments
 from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.plan.secrets import looks_secret
 from portkey_migrate.core.yaml_writer import document
+from portkey_migrate.inspection.assignment.objects import Object, annotations_of
 from portkey_migrate.systems.helm import texts_in
 
 LOGIN = re.compile(r"(?<=://)(?!git@)[^/@]*@")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.gitops.argocd import application_sets, folder
 from portkey_migrate.apps.gitops.argocd.applications import (
     REFRESH,
@@ -29,6 +28,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 
 #: With this field, Argo CD reads single files and ignores kustomization.yaml.
 _DIRECTORY = "spec.source.directory"

@@ -4,22 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.assignment.objects import Object
-from portkey_migrate.apps.gitops.flux.objects import (
-    RELEASE,
-    SUSPEND,
-    deployer_of,
-    is_source,
-    named_by,
-    progress_of,
-    variables_of,
-)
+from portkey_migrate.apps.gitops.flux.objects import RELEASE, SUSPEND, is_source, named_by, progress_of, variables_of
 from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustomizations
 from portkey_migrate.apps.gitops.flux.steps import deployers_on_talos, follows_k3s
-from portkey_migrate.apps.images import is_still_pinned, updates_side_by_side
-from portkey_migrate.apps.objects.object_rules import cleaned, comparable
-from portkey_migrate.apps.platform.provided import task_for_kind
-from portkey_migrate.apps.platform.shared_deployers import objects_of, waiting_for
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD, STAND_IN_FIELD
@@ -33,6 +20,12 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip, war
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.objects.object_rules import cleaned, comparable
+from portkey_migrate.inspection.platform.provided import task_for_kind
+from portkey_migrate.inspection.platform.shared_deployers import objects_of, waiting_for
+from portkey_migrate.inspection.workloads.images import is_still_pinned, updates_side_by_side
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import FLUX_CLI
 

@@ -4,25 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.gitops.engine import GitOps, objects_on_talos
 from portkey_migrate.apps.gitops.flux import platform, root
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder, has_inline_settings
-from portkey_migrate.apps.gitops.flux.objects import (
-    KUSTOMIZATION,
-    RELEASE,
-    deployer_of,
-    is_source,
-    needs_of,
-    progress_of,
-)
+from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, is_source, needs_of, progress_of
 from portkey_migrate.apps.gitops.flux.on_talos import read_kustomizations
 from portkey_migrate.apps.gitops.flux.steps import BringAlong, KeepClaim, ResumeFlux, SuspendFlux, deployers_on_talos
 from portkey_migrate.apps.gitops.folder import FolderRequest, TalosFolder
 from portkey_migrate.apps.objects.choice import changing_class, objects_to_copy
-from portkey_migrate.apps.objects.copying import pins_images
-from portkey_migrate.apps.platform.product import ingress_of, listing
-from portkey_migrate.apps.platform.shared_deployers import others_among
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, is_off
@@ -36,6 +25,11 @@ from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.platform.product import ingress_of, listing
+from portkey_migrate.inspection.platform.shared_deployers import others_among
+from portkey_migrate.inspection.workloads.images import pins_images
 
 
 class Flux(GitOps):

@@ -9,8 +9,7 @@ from itertools import chain
 from typing import Any
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, labels_of
-from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, deployer_of, needs_of, source_of
+from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, needs_of, source_of
 from portkey_migrate.apps.gitops.flux.on_talos import Kustomizations, OnTalos, is_our_patch
 from portkey_migrate.apps.gitops.flux.platform import new_releases
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder, advice_on_inline_settings, locate
@@ -19,6 +18,8 @@ from portkey_migrate.apps.platform.carried import stored_release
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import flatten, split_path, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, labels_of
 
 #: The fields of a Kustomization that hold only names, paths, times and switches. In any other, a parent can have substituted a secret.
 _PLAIN_FIELDS = (

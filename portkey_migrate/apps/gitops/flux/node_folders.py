@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.apps.storage.folder_mounts import change_of_definition
+from portkey_migrate.apps.pods.folder_mounts import change_of_definition
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context

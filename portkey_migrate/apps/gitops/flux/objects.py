@@ -4,9 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.deployers import kustomization_contents
-from portkey_migrate.apps.assignment.objects import Object, labels_of
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
@@ -15,6 +12,9 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, kind_name
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.plan.secrets import hide
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.deployers import kustomization_contents
+from portkey_migrate.inspection.assignment.objects import Object, labels_of
 from portkey_migrate.systems.kube.clients import FLUX_CLI
 
 KUSTOMIZATION, RELEASE = "Kustomization", "HelmRelease"
@@ -29,12 +29,6 @@ _LONGEST_MESSAGE = 600
 def applied_by(kustomization: Object) -> list[ObjectKey]:
     contents = ((*kind.partition(".")[::2], namespace, name) for kind, namespace, name in kustomization_contents(kustomization))
     return [ObjectKey(kind_name(group, kind), namespace, name) for kind, group, namespace, name in contents]
-
-
-def deployer_of(manifest: Object, kind: str = KUSTOMIZATION) -> ObjectKey | None:
-    """The object of Flux that has deployed this one (facts/flux#labels)."""
-    labels, group = labels_of(manifest), group_and_kind(kind)[0]
-    return ObjectKey(kind, labels.get(f"{group}/namespace", ""), labels[f"{group}/name"]) if labels.get(f"{group}/name") else None
 
 
 def is_source(key: ObjectKey) -> bool:

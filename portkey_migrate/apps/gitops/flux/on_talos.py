@@ -9,20 +9,20 @@ from functools import cached_property
 from itertools import chain
 from typing import Any
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import Object
-from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, applied_by, is_source, needs_of
-from portkey_migrate.apps.objects.object_rules import is_unknown
 from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
-from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.objects.object_rules import is_unknown
+from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 
 #: Ends the name of a Kustomization that deploys other Kustomizations on K3s. Talos can have a root with the same name.
 PARENT_SUFFIX = "-talos"

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
-from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, deployer_of, named_by, source_of
+from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, named_by, source_of
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest
 from portkey_migrate.apps.platform.carried import stored_release
 from portkey_migrate.apps.platform.installed import InstalledRelease
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import looks_secret
+from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 
 #: Flux has both since 2.3. With an earlier one, the releases stay with Helm.
 _RELEASE_API, _SOURCE_API = "helm.toolkit.fluxcd.io/v2", "source.toolkit.fluxcd.io/v1"

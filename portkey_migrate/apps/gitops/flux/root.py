@@ -4,16 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
+from portkey_migrate.apps.copies.copying import StepOnTalos
 from portkey_migrate.apps.gitops.engine import folder_request, objects_on_talos
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, progress_of
 from portkey_migrate.apps.gitops.flux.on_talos import DELETION
 from portkey_migrate.apps.gitops.flux.steps import BringAlong, deployers_on_talos, return_to_flux
 from portkey_migrate.apps.gitops.folder import ROOT
-from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.network.routes import ROUTE_KINDS
-from portkey_migrate.apps.objects.copying import StepOnTalos
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
@@ -25,6 +22,9 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import OnRollback, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.systems.kube.clients import FLUX_CLI, KUBECTL
 
 FOLDER_KINDS = (KUSTOMIZATION, RELEASE, "GitRepository")

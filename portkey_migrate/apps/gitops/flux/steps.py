@@ -7,24 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from portkey_migrate.apps.assignment.objects import Object
-from portkey_migrate.apps.assignment.reading import require_all_kinds
+from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.fence import was_released
 from portkey_migrate.apps.gitops.engine import is_installed_by_the_plan
-from portkey_migrate.apps.gitops.flux.objects import (
-    KUSTOMIZATION,
-    RELEASE,
-    SUSPEND,
-    deployer_of,
-    progress_of,
-)
+from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, progress_of
 from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustomizations
-from portkey_migrate.apps.objects.copying import StepOnTalos, copy_of
-from portkey_migrate.apps.objects.object_rules import SUSPENDED
 from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
 from portkey_migrate.apps.platform.carried import stored_release
-from portkey_migrate.apps.platform.shared_deployers import waiting_for
-from portkey_migrate.apps.storage.volsync import seconds
+from portkey_migrate.apps.volsync import seconds
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, value_at
@@ -32,6 +22,11 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.reading import require_all_kinds
+from portkey_migrate.inspection.objects.object_rules import SUSPENDED
+from portkey_migrate.inspection.platform.shared_deployers import waiting_for
 
 _BROUGHT = annotation_path("portkey-migrate.io/brought")
 

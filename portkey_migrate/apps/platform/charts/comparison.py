@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import Object, annotations_of, labels_of, pod_template, short_kind
-from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.objects.copying import DEFINITION
+from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.charts.fields import Path, name_of
 from portkey_migrate.apps.platform.charts.renderings import WHOLE, Difference, Rendering, differences
@@ -18,6 +15,9 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import Object, annotations_of, labels_of, pod_template, short_kind
+from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.systems import helm
 
 #: They end by themselves, or they come from elsewhere than the release.

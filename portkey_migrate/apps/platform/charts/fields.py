@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.systems.kube.quantities import value_of
 
 Path = tuple[str, ...]

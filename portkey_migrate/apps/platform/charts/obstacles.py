@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.assignment.objects import annotations_of, read_cluster
-from portkey_migrate.apps.objects.copying import DEFINITION
+from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.charts.renderings import Rendering
 from portkey_migrate.apps.platform.installed import applied_documents
-from portkey_migrate.apps.platform.provided import task_for_kind
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
@@ -18,6 +16,8 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, kind_name
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import annotations_of, read_cluster
+from portkey_migrate.inspection.platform.provided import task_for_kind
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
 

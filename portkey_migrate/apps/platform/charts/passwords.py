@@ -4,16 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.assignment.deployers import Deployers
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, pod_template
-from portkey_migrate.apps.assignment.references import settings_of
-from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
 from portkey_migrate.apps.platform.charts.renderings import Rendering
-from portkey_migrate.apps.platform.restarts import Restart
 from portkey_migrate.apps.secrets.steps import CopySecret
 from portkey_migrate.apps.secrets.writers import Manifest, is_credential
+from portkey_migrate.apps.workloads.restarts import Restart
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import Blocked, SendRefused
@@ -23,6 +19,10 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import CopiedObjects, OwnCommand, Words
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
+from portkey_migrate.inspection.assignment.deployers import Deployers
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, pod_template
+from portkey_migrate.inspection.assignment.references import settings_of
+from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.systems import helm
 
 #: A value of a result: the keys that had the values of K3s before Helm ran.

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
-from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.platform.charts.fields import Path, differing_fields
 from portkey_migrate.apps.platform.installation import commands_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import Words
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.rendered_charts import RenderedObject

@@ -17,13 +17,13 @@ def command(shared: run_command.SharedOptions) -> None:
     The files go into git/ beside phases/, with the paths that they get in your repository. They point to your own folders, and hold no secret.
     A page among them rebuilds the cluster, also without GitOps. The command reads both clusters, changes neither, and pushes nothing.
     """
-    from portkey_migrate.commands.session import git_files
+    from portkey_migrate.commands.session import git
 
     with shared.view(needs_journal=False) as viewer:
         folder, rebuild = viewer.talos_folder()
         checkout = viewer.connections.settings.repo
     run_command.warn_unverified(shared.state_folder)
-    page = git_files.write(folder, shared.plan_folder) if folder is not None else None
-    page = git_files.write_rebuild(rebuild, shared.plan_folder, page) if rebuild is not None else page
+    page = git.write(folder, shared.plan_folder) if folder is not None else None
+    page = git.write_rebuild(rebuild, shared.plan_folder, page) if rebuild is not None else page
     assert page is not None  # noqa: S101 (`talos_folder` refuses if it has neither)
-    printing.result(git_files.compared_with_checkout(page, checkout), shared.output)
+    printing.result(git.compared_with_checkout(page, checkout), shared.output)

@@ -6,7 +6,7 @@ import click
 
 from portkey_migrate.commands.cli import options, printing, run_command, subjects
 from portkey_migrate.commands.cli.subjects import KIND_NAMES
-from portkey_migrate.commands.report.diagram import Diagram, StateDiagram, state_diagram
+from portkey_migrate.commands.report.graph import Diagram, StateDiagram, state_diagram
 from portkey_migrate.core.model import App, Entry, Node, Task
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 

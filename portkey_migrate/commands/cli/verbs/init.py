@@ -66,13 +66,13 @@ def command(
     It also reads the machines, if ssh reaches them. It changes nothing there or in a cluster. A plan that exists changes only with --replan:
     without it, the command shows what has changed in the clusters since.
     """
-    from portkey_migrate.commands.session import inspect, plan_folder
+    from portkey_migrate.commands.session import init, plan_folder
     from portkey_migrate.commands.session.replan import replan as update_plan
 
     folder = paths.home_or_here(shared.home)
     state = paths.state(shared.state, shared.home, new=True)
     is_named = click.get_current_context().get_parameter_source("strategy") is not ParameterSource.DEFAULT
-    request = inspect.Request(name, repo, strategy if is_named else "", retire, board)
+    request = init.Request(name, repo, strategy if is_named else "", retire, board)
     if replan and example:
         raise Usage("--replan reads your clusters, and --example does not", hint="migrate init --replan")
     if dry_run and not replan:
@@ -83,10 +83,10 @@ def command(
     if replan:
         page = ReplanPage(update_plan(folder, state, shared.options(), request, is_dry_run=dry_run, progress=printing.busy_with))
     elif example:
-        page = InitPage(inspect.write_example(folder, all_at_once=ALL_AT_ONCE in (example, strategy)))
+        page = InitPage(init.write_example(folder, all_at_once=ALL_AT_ONCE in (example, strategy)))
     else:
         warn = run_command.warn_of_other_migration
-        page = InitPage(inspect.init(folder, state, shared.options(), request, other_migration=warn, progress=printing.busy_with))
+        page = InitPage(init.init(folder, state, shared.options(), request, other_migration=warn, progress=printing.busy_with))
     with suppress(PlanInvalid):  # it can have values that the operator has to decide
         plan_duration.save(shared.plan())
     printing.result(page, shared.output)

@@ -7,7 +7,7 @@ from datetime import UTC
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
-from portkey_migrate.commands.report.pins import Pins
+from portkey_migrate.commands.report.pin import Pins
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.journal.read import load
 

@@ -26,12 +26,12 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
     Passed checks are only counted, and `-o wide` lists them.
     It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
     """
-    from portkey_migrate.commands.session import end_of_k3s, whole_preflight
+    from portkey_migrate.commands.session import end_of_k3s, preflight
 
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     with shared.view() as viewer:
         plan_duration.save(viewer.plan)
-        results, lint, doctor = (viewer.preflight(wanted), None, None) if wanted else whole_preflight.examine(viewer, shared.state_folder)
+        results, lint, doctor = (viewer.preflight(wanted), None, None) if wanted else preflight.examine(viewer, shared.state_folder)
         viewer.record_written(results, shared.state_folder)
         acceptances = [line for line in viewer.plan.acceptances if wanted in (None, line.subject)]
         later = viewer.checks_during_move(wanted) if wanted else []

@@ -15,7 +15,7 @@ from portkey_migrate.core.groups import grouped
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Viewer
     from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.moves.readiness.permissions import Permission
+    from portkey_migrate.moves.checks.permissions import Permission
 
 
 @click.command("roles", cls=run_command.Verb, busy="Listing the permissions")
@@ -38,16 +38,16 @@ def command(side: str | None, shared: run_command.SharedOptions) -> None:
 
 def _roles(viewer: Viewer) -> Roles:
     from portkey_migrate.apps.platform.later_settings import RENEWING_KINDS
-    from portkey_migrate.commands.session import needed_calls
+    from portkey_migrate.commands.session import roles
     from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
-    from portkey_migrate.moves.readiness import permissions
+    from portkey_migrate.moves.checks import permissions
     from portkey_migrate.systems.ceph import capabilities
     from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules, with_journal_copy, with_lease
 
     contexts, incomplete = _contexts(viewer)
     listed = {permission._replace(namespace="", without_it="") for context in contexts for permission in permissions.permissions_of(context)}
     listed |= {permission._replace(namespace="") for context in contexts for permission in permissions.optional_permissions(context)}
-    calls = needed_calls.calls_of_tasks(viewer.plan)
+    calls = roles.calls_of_tasks(viewer.plan)
     listed |= {permissions.of_task(verb, ref) for verb, ref in calls if ref.system in permissions.SIDES}
     listed.add(permissions.Permission("list", "source", ALL_KINDS))  # to find the objects of each app, and for an export
     listed |= {permissions.Permission("list", "target", kind) for kind in RENEWING_KINDS}  # the checks of settings warn without it
@@ -72,7 +72,7 @@ def _roles(viewer: Viewer) -> Roles:
             for side in permissions.SIDES
         },
         [f"{', '.join(map(_short, several))}. Without it, {what}" for what, several in by_consequence.items()],
-        needed_calls.privileges_of(viewer.plan),
+        roles.privileges_of(viewer.plan),
         capabilities(pools, removes_entries=any(map(permissions.removes_blocklist_entries, contexts))) if volumes else {},
         incomplete,
     )
@@ -87,7 +87,7 @@ def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
 
     Nodes, and apps that cannot be read from the clusters, get the typical context of their method.
     """
-    from portkey_migrate.commands.session import needed_calls
+    from portkey_migrate.commands.session import roles
 
     out, incomplete = [], ""
     for name, app in viewer.plan.apps.items():
@@ -102,6 +102,6 @@ def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
                 pass  # only this app cannot be moved now
             except (Unreachable, Usage) as error:
                 incomplete = error.what
-        out.append(needed_calls.typical_context(app, viewer.plan))
-    out += [needed_calls.typical_context(node, viewer.plan) for node in viewer.plan.nodes.values()]
+        out.append(roles.typical_context(app, viewer.plan))
+    out += [roles.typical_context(node, viewer.plan) for node in viewer.plan.nodes.values()]
     return out, incomplete

@@ -45,7 +45,7 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, shared
     from portkey_migrate.commands.session.connections import environment
     from portkey_migrate.commands.session.recovery import backup as backups
     from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.engine.transitions import Outcome
+    from portkey_migrate.moves.control.transitions import Outcome
 
     file = file and file.expanduser().absolute()
     connections = environment(shared.options(), shared.plan())

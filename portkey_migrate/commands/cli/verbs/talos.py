@@ -17,10 +17,10 @@ def command(shared: run_command.SharedOptions) -> None:
     The patches go into talos/machines/, with a page of talosctl commands that change, add and upgrade a machine. They hold no secret, and a
     file that you have edited stays as it is. The command reads only the journal and the plan. `migrate finish` runs it too.
     """
-    from portkey_migrate.commands.session import talos_files
+    from portkey_migrate.commands.session import talos
 
     with shared.view() as viewer:
-        page = talos_files.write(viewer.subjects, viewer.connections, shared.state_folder)
+        page = talos.write(viewer.subjects, viewer.connections, shared.state_folder)
     if page is None:
         why = f"the journal in {shared.state_folder} has none. If you have configured Talos yourself, your own files describe it"
         raise Refused("no machine runs with a configuration that `migrate` has made", why=why, hint="migrate status")

@@ -22,7 +22,7 @@ def command(shared: run_command.SharedOptions) -> None:
     Commands refuse a journal from a repository, another machine or a backup, and one that another program has changed: it could make them delete
     objects that its author chose. To accept it, type the name of the plan, or give it with --confirm.
     """
-    from portkey_migrate.commands.report.contents import Contents
+    from portkey_migrate.commands.report.trust import Contents
 
     run_command.warn_unverified(shared.state_folder)
     plan = shared.plan()

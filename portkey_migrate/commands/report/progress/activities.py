@@ -7,7 +7,7 @@ from typing import NamedTuple
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.steps import Step
-from portkey_migrate.moves.stored_items import effect_of
+from portkey_migrate.moves.recorded.stored_items import effect_of
 
 
 class Activity(NamedTuple):

@@ -33,18 +33,19 @@ from portkey_migrate.machines.proxmox.checks import missing_privileges
 from portkey_migrate.machines.proxmox.restore import RestoreVm, StartRestoredVm, StopVm
 from portkey_migrate.machines.proxmox.steps import PowerOff
 from portkey_migrate.machines.talos import steps as talos_steps
-from portkey_migrate.moves import kinds, stored_items
-from portkey_migrate.moves.engine.phases import Phases
-from portkey_migrate.moves.engine.questions import ask, refuse_without_operator
-from portkey_migrate.moves.engine.transitions import Outcome, Transitions
-from portkey_migrate.moves.engine.waiting import check_until
-from portkey_migrate.moves.rollback.copies_back import copy_back, has_attempt
+from portkey_migrate.moves import kinds
+from portkey_migrate.moves.control.phases import Phases
+from portkey_migrate.moves.control.transitions import Outcome, Transitions
+from portkey_migrate.moves.questions.questions import ask, refuse_without_operator
+from portkey_migrate.moves.recorded import stored_items
+from portkey_migrate.moves.recorded.copies_back import copy_back, has_attempt
+from portkey_migrate.moves.subjects.waiting import check_until
 from portkey_migrate.moves.triggers.restore import Restored, RestoreVms, ReturnMachine, Rewind, new_rows
 from portkey_migrate.systems.proxmox import proxmox_of
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.engine.subjects import Subjects
+    from portkey_migrate.moves.subjects.subjects import Subjects
 
 # ---- the set of snapshots ----
 

@@ -24,13 +24,13 @@ from portkey_migrate.journal import archive, file, hmac_keys, state_files
 from portkey_migrate.journal.encryption import CopyKey
 from portkey_migrate.journal.rows import when
 from portkey_migrate.moves import kinds
-from portkey_migrate.moves.engine.waiting import holding
+from portkey_migrate.moves.subjects.waiting import holding
 from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy, position_text
 
 if TYPE_CHECKING:
     from portkey_migrate.core.events import EventHandler
     from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.engine.clusters import Connected
+    from portkey_migrate.moves.control.clusters import Connected
     from portkey_migrate.systems.kube.api import Kube
 
 REPOSITORY = "the repository for exports"

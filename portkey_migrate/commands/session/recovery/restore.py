@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.commands.session.connections import environment, repository_of
 from portkey_migrate.commands.session.end_of_k3s import finish_has_begun
-from portkey_migrate.commands.session.inspect import connect_without_plan
+from portkey_migrate.commands.session.init import connect_without_plan
 from portkey_migrate.commands.session.leases import RENEW_DEADLINE
 from portkey_migrate.commands.session.other_migrations import RESTORE, described, refuse_running_command
 from portkey_migrate.commands.session.plan_files import load_plan
@@ -44,11 +44,11 @@ from portkey_migrate.core.text import shell_word
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.journal import archive, encryption, restoration, state_files
 from portkey_migrate.journal.archive import Archive
+from portkey_migrate.moves.control.transitions import Outcome
 from portkey_migrate.moves.engine.late_requests import SERVER_TIMEOUT
-from portkey_migrate.moves.engine.questions import ask
-from portkey_migrate.moves.engine.transitions import Outcome
-from portkey_migrate.moves.engine.unfinished import Unfinished, unfinished
 from portkey_migrate.moves.lost_computer.catch_up import CatchUp
+from portkey_migrate.moves.questions.questions import ask
+from portkey_migrate.moves.subjects.unfinished import Unfinished, unfinished
 from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy
 from portkey_migrate.systems.kube.lease import DURATION, Lease, LeaseApi
 from portkey_migrate.systems.settings import KubeContext, load_settings

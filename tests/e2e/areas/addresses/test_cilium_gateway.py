@@ -11,9 +11,9 @@ import shutil
 import pytest
 import yaml
 
-from portkey_migrate.apps.objects.object_rules import cleaned
-from portkey_migrate.commands.inspection.cilium import GATEWAY_API_VERSION
 from portkey_migrate.core.model import unflatten, value_at
+from portkey_migrate.inspection.objects.object_rules import cleaned
+from portkey_migrate.planning.platform.cilium import GATEWAY_API_VERSION
 from tests.e2e import programs
 from tests.e2e.site.network import run
 from tests.e2e.site.platforms import definitions

@@ -5,10 +5,10 @@ import time
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects
-from portkey_migrate.commands.inspection import talos_pools
-from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
+from portkey_migrate.planning.platform import talos_pools
 from tests.e2e.judge.users import ask
 from tests.e2e.site import load_balancers, traefik
 from tests.e2e.site.network import run

@@ -5,7 +5,7 @@ import json
 import pytest
 import requests
 
-from portkey_migrate.commands.inspection.files import files
+from portkey_migrate.planning.files.files import files
 from portkey_migrate.systems.cilium import NO_LOAD_BALANCER
 from portkey_migrate.systems.local.home_network import RealHomeNetwork
 from tests.e2e.case import CASES

@@ -8,7 +8,7 @@ import pytest
 import requests
 import yaml
 
-from portkey_migrate.commands.inspection.files import files
+from portkey_migrate.planning.files.files import files
 from tests.e2e import programs
 from tests.e2e.site import cilium
 from tests.e2e.site.cluster import TALOS, Cluster

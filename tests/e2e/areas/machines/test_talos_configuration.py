@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from portkey_migrate.commands.session.talos_files import write_folder
+from portkey_migrate.commands.session.talos import write_folder
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.plan import rules
 from portkey_migrate.core.ports import CommandResult

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.apps.storage.helper_pods import COPY_PORT
+from portkey_migrate.apps.pods.helper_pods import COPY_PORT
 from tests.data.volume_copy.volumes import unpacked
 from tests.e2e.areas.volumes.test_helper_pods import delete_kept_files
 from tests.e2e.judge import announced_downtimes

@@ -1,0 +1,1 @@
+"""The copy of one object on Talos, and the record of what was copied."""

@@ -1,0 +1,1 @@
+"""The Pods that `migrate` runs beside an app, and the volumes that they and the app mount."""

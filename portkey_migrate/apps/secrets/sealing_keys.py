@@ -1,0 +1,78 @@
+"""The keys of Sealed Secrets. Its controller adds one every 30 days, and reads others only at its start.
+
+See facts/certificates-and-secrets#secrets-in-git.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from portkey_migrate.apps.patch_commands import kubectl_lines
+from portkey_migrate.apps.secrets.writers import SEALING_KEY
+from portkey_migrate.apps.workloads.restarts import Restart
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.inspection.assignment.objects import Object, labels_of
+from portkey_migrate.inspection.assignment.platform_parts import product_of_image
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.systems.kube import kube_of
+
+_USUAL_CONTROLLER = Ref("target", "Deployment", "kube-system", "sealed-secrets-controller")
+
+
+def sealing_keys(context: Context, side: str) -> list[Object]:
+    return [secret for secret in readable(context, side, "Secret") or () if SEALING_KEY in labels_of(secret)]
+
+
+def controller_on_talos(context: Context) -> Ref | None:
+    for deployment in context.list("target", "Deployment"):
+        if any(product_of_image(container["image"]) == "sealed-secrets" for container in containers_of(pod_spec("Deployment", deployment))):
+            return ObjectKey.of(deployment).ref("target")
+    return None
+
+
+def unread_keys(context: Context) -> list[str]:
+    """The names of the keys of K3s that Talos has got after its controller has started. Both times are from the clock of Talos."""
+    names = {key["metadata"]["name"] for key in sealing_keys(context, "source")}
+    controller = controller_on_talos(context) if names else None
+    if controller is None:
+        return []
+    pods = (pod for pod in context.pods(controller) if "deletionTimestamp" not in pod["metadata"])
+    statuses = (status for pod in pods for status in value_at(pod, "status.containerStatuses") or ())
+    starts = [start for status in statuses if (start := value_at(status, "state.running.startedAt"))]
+    copies = (key["metadata"] for key in sealing_keys(context, "target") if key["metadata"]["name"] in names)
+    return [copy["name"] for copy in copies if copy["namespace"] == controller.namespace and starts and copy["creationTimestamp"] > min(starts)]
+
+
+def may_restart(context: Context) -> bool:
+    """The role of an earlier release can lack the permission."""
+    controller = controller_on_talos(context)
+    return controller is not None and kube_of(context, "target").can_i(verb="patch", kind=controller.kind, namespace=controller.namespace)["allowed"]
+
+
+def restart_commands(context: Context) -> Iterator[Fix]:
+    if (controller := controller_on_talos(context)) is not None:
+        yield from kubectl_lines(context, "target", ["-n", controller.namespace, "rollout", "restart"], [f"deployment/{controller.name}"])
+
+
+class ReadSealingKeys(Restart):
+    """Restarts Sealed Secrets on the target, if it runs without a key that was copied."""
+
+    kind = "read-sealing-keys"
+
+    def ref(self, context: Context) -> Ref:
+        return controller_on_talos(context) or _USUAL_CONTROLLER
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [("patch", _USUAL_CONTROLLER), ("list", Ref("target", "Pod", "", "")), ("list", Ref("target", "Secret", "", ""))]
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return super().desired(observed, context) if observed.object is None or (unread_keys(context) and may_restart(context)) else {}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        deployment = context.get(change.ref).object
+        return ok("no controller needs a restart") if change.is_noop or deployment is None else self.rollout(change.ref, deployment, context)

@@ -1,1 +1,0 @@
-"""What the assignment and the steps for objects need to know about volumes, backups and databases. `data` moves them."""

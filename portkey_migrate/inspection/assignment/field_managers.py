@@ -1,0 +1,30 @@
+"""What the field managers of an object tell about its origin, where its labels and its name mislead."""
+
+from __future__ import annotations
+
+import re
+
+from portkey_migrate.inspection.assignment.objects import Object, annotations_of
+
+_EXPOSE = "kubectl-expose"
+#: A server-side apply has the manager `kubectl`.
+_CREATING = frozenset({"kubectl", "kubectl-client-side-apply", "kubectl-create", _EXPOSE})
+#: K3s applies the files of its folder `manifests` as `deploy@NODE`.
+_DEPLOYING = re.compile("helm|argocd|kustomize-controller|flux|deploy@")
+_OF_DEPLOYERS = ("meta.helm.sh/release-name", "argocd.argoproj.io/tracking-id")
+
+
+def managers_of(manifest: Object) -> set[str]:
+    return {entry.get("manager", "") for entry in manifest["metadata"].get("managedFields") or ()}
+
+
+def kubectl_creators(manifest: Object) -> set[str]:
+    """The commands of kubectl that can have created an object. There are none if Helm, GitOps or K3s has it."""
+    managers = managers_of(manifest)
+    has_deployer = any(map(_DEPLOYING.match, managers)) or any(name in annotations_of(manifest) for name in _OF_DEPLOYERS)
+    return set() if has_deployer else managers & _CREATING
+
+
+def is_exposed_by_hand(manifest: Object) -> bool:
+    """`kubectl expose` gives a Service all labels of its workload, also those of a chart, of Flux and of Argo CD."""
+    return manifest.get("kind") == "Service" and _EXPOSE in kubectl_creators(manifest)

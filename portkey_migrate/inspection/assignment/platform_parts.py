@@ -1,0 +1,201 @@
+"""Recognizes the parts of the platform, of which each cluster has its own: network, storage, GitOps, operators and the agents on each node."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from fnmatch import fnmatchcase
+from functools import cache
+from typing import Any
+
+from portkey_migrate.core.cluster.programs import image_name, running_programs
+from portkey_migrate.core.cluster.workloads import PROMETHEUS
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.deployers import K3S_CHART, Deployers
+from portkey_migrate.inspection.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
+from portkey_migrate.inspection.assignment.references import References, subjects_of
+
+#: Each product with the ends of its images' names. A pattern matches whole parts of the path, so `reflector` is not `mdns-reflector`.
+PRODUCTS: Mapping[str, str] = {
+    # Network
+    "coredns": "coredns coredns-coredns k8s-dns-node-cache",
+    "cilium": "cilium/* cilium-cilium cilium-operator*",
+    "calico": "calico/* tigera/operator",
+    "flannel": "flannel flannel-cni-plugin",
+    "multus": "multus-cni",
+    "kube-vip": "kube-vip kube-vip-*",
+    "klipper-lb": "klipper-lb",
+    "metallb": "metallb/* metallb-controller metallb-speaker",
+    "traefik": "traefik library-traefik",
+    "ingress-nginx": "ingress-nginx/* nginx-ingress-controller",
+    "nginx-ingress": "nginx/nginx-ingress",
+    "haproxy-ingress": "haproxytech/kubernetes-ingress haproxy-ingress",
+    "envoy": "envoyproxy/gateway",
+    "contour": "projectcontour/contour",
+    "istio": "istio/pilot istio/proxyv2 istio/ztunnel istio/install-cni",
+    "linkerd": "linkerd/*",
+    "tailscale-operator": "tailscale/k8s-operator",
+    # Storage and backups
+    "local-path-provisioner": "local-path-provisioner local-volume-provisioner",
+    "nfs-subdir-external-provisioner": "nfs-subdir-external-provisioner nfs-client-provisioner",
+    "csi-driver-nfs": "nfsplugin",
+    "csi-driver-smb": "smbplugin",
+    "longhorn": "longhornio/* longhornio-*",
+    "rook": "rook/ceph ceph/ceph",
+    "cephcsi": "cephcsi/*",
+    "openebs": "openebs/*",
+    "democratic-csi": "democratic-csi",
+    "snapshot-controller": "snapshot-controller snapshot-validation-webhook",
+    "volsync": "backube/volsync",
+    "velero": "velero/*",
+    # Deployment, certificates and secrets
+    "argocd": "argoproj/argocd argocd-image-updater",
+    "flux-system": "fluxcd/* flux-operator",
+    "klipper-helm": "klipper-helm",
+    "rancher": "rancher/rancher rancher/rancher-* rancher/fleet rancher/fleet-agent",
+    "cert-manager": "cert-manager-* trust-manager",
+    "external-secrets": "external-secrets",
+    "sealed-secrets": "sealed-secrets-controller",
+    "reflector": "emberstack/kubernetes-reflector kubernetes-replicator",
+    "reloader": "stakater/reloader",
+    "kyverno": "kyverno/*",
+    # Nodes
+    "metrics-server": "metrics-server",
+    "kured": "kured",
+    "system-upgrade-controller": "system-upgrade-controller",
+    "descheduler": "descheduler",
+    "keda": "kedacore/*",
+    "vpa": "autoscaling/vpa-*",
+    "spegel": "spegel",
+    "kubelet-csr-approver": "kubelet-csr-approver",
+    "node-feature-discovery": "node-feature-discovery",
+    "node-problem-detector": "node-problem-detector",
+    "device-plugin": "*-device-plugin intel-gpu-plugin intel-deviceplugin-operator",
+    # Operators and monitoring
+    "cloudnative-pg": "cloudnative-pg/cloudnative-pg cloudnative-pg/plugin-barman-cloud",
+    "mariadb-operator": "mariadb-operator",
+    "gha-runner-scale-set-controller": "gha-runner-scale-set-controller",
+    "prometheus-operator": "prometheus-operator",
+    "kube-state-metrics": "kube-state-metrics",
+    "node-exporter": "node-exporter",
+}
+#: Products that are installed beside apps, in the release of a monitoring stack. Their neighbours are no platform because of them.
+_BESIDE_APPS = frozenset({"prometheus-operator", "kube-state-metrics", "node-exporter", "agent", "prometheus"})
+#: Images beside that of a CSI driver or a controller, often before it.
+_SIDECAR = re.compile(r"(^|/)(csi-(attacher|provisioner|resizer|snapshotter|node-driver-registrar)|livenessprobe|kube-rbac-proxy)$")
+#: Folders of a node that only an agent of the node reads.
+_AGENT_FOLDERS = re.compile(r"/(|dev|proc|sys|run/udev|(var/log|var/lib/kubelet|var/lib/docker|(var/)?run/(k3s|containerd)|etc/cni|opt/cni)(/.*)?)/?")
+#: Kinds that describe the cluster or configure its platform, whoever has deployed them.
+_KIND_NAMES = """
+    Node CSINode CSIDriver CSIStorageCapacity VolumeAttachment StorageClass VolumeSnapshotClass VolumeSnapshotContent IngressClass RuntimeClass
+    CustomResourceDefinition APIService FlowSchema PriorityLevelConfiguration IPAddress ServiceCIDR CertificateSigningRequest ComponentStatus
+    GatewayClass Gateway ClusterIssuer ClusterSecretStore GitRepository ApplicationSet AppProject Addon ETCDSnapshotFile HelmChartConfig
+"""
+_KINDS = frozenset(_KIND_NAMES.split())
+#: The groups of products that keep their own state in custom resources.
+_GROUPS = (".longhorn.io", ".ceph.rook.io", ".metallb.io", ".k3s.cattle.io", ".upgrade.cattle.io", ".management.cattle.io")
+_RENAMED_KINDS = frozenset({"Replica", "IPAddressPool", "CiliumLoadBalancerIPPool"})  # of those groups, but with a bare name
+#: The label of the proxies that the operator of Tailscale creates. They have no owner, because their route can be in another namespace.
+_MADE_FOR_TAILSCALE = "tailscale.com/managed"
+
+
+@cache
+def product_of_image(image: str) -> str:
+    """The product of the platform that an image belongs to; "" if none."""
+    name = f"/{image_name(image)}"
+    return next((product for product, patterns in PRODUCTS.items() for pattern in patterns.split() if fnmatchcase(name, f"*/{pattern}")), "")
+
+
+def main_image(pods: Pods) -> str:
+    """The image of the first container that is no sidecar of Kubernetes. An app with a proxy beside it is no part of the platform."""
+    images = [program.image for program in running_programs(pods.spec)]
+    return next((image for image in images if not _SIDECAR.search(image_name(image))), images[0])
+
+
+def is_platform_object(key: ObjectKey, index: ObjectIndex) -> bool:
+    """Whether an object that is no workload belongs to the cluster itself, even if an app refers to it."""
+    manifest = index.objects[key]
+    return (
+        short_kind(key) in _KINDS
+        or key.kind.endswith(_GROUPS)
+        or key.kind in _RENAMED_KINDS
+        or "kubernetes.io/bootstrapping" in labels_of(manifest)
+        or (key.kind in ("ClusterRole", "ClusterRoleBinding") and key.name.startswith("system:"))
+        or (key.kind == "PriorityClass" and key.name.startswith("system-"))
+        or (key.kind, key.name) == ("ConfigMap", "kube-root-ca.crt")
+        or (key.namespace, key.name) == ("default", "kubernetes")
+        or (key.kind == "Secret" and _is_generated_token(key, manifest))
+        or all(_installs_a_chart(account, index) for account in subjects_of(key, manifest) or [key])
+    )
+
+
+def _installs_a_chart(account: ObjectKey, index: ObjectIndex) -> bool:
+    """K3s runs Helm for each HelmChart with an account that is `cluster-admin`. Nothing on Talos uses it (facts/k3s#the-account-of-a-helmchart)."""
+    is_named_so = account.kind == "ServiceAccount" and account.name.startswith("helm-")
+    return is_named_so and ObjectKey(K3S_CHART, account.namespace, account.name.removeprefix("helm-")) in index.objects
+
+
+def _is_generated_token(key: ObjectKey, manifest: Mapping[str, Any]) -> bool:
+    """Before 1.24, Kubernetes made a Secret for each ServiceAccount. A token with any other name was requested for an app."""
+    return key.name.rpartition("-token-")[0] == annotations_of(manifest).get("kubernetes.io/service-account.name")
+
+
+def platform_workloads(index: ObjectIndex, references: References, deployers: Deployers) -> dict[ObjectKey, str]:
+    """The workloads of the platform, each with the name of its product."""
+    found = {key: product for key in index.workloads if (product := _product(key, index, references))}
+    installations = grouped((deployers.installation_of(key), key) for key in index.workloads)
+    leading = {key: product for key, product in found.items() if product not in _BESIDE_APPS}
+    for workloads in installations.values():
+        # An app's chart can bring an operator or an ingress controller along, so a few parts do not make the whole release platform.
+        products = [leading[key] for key in workloads if key in leading]
+        if products and 2 * sum(key in found for key in workloads) >= len(workloads):
+            found |= {key: products[0] for key in workloads if key not in found and _could_be_a_part(key, references)}
+    named = {(key.namespace, product): product for key, product in leading.items()}
+    # Only its name says that it is a part. An installation of its own makes it an app, as for `traefik-forward-auth`.
+    for key in (key for key in index.workloads if key in installations):
+        product = next((named[key.namespace, prefix] for prefix in prefixes(key.name) if (key.namespace, prefix) in named), "")
+        if product and key not in found and _could_be_a_part(key, references):
+            found[key] = product
+    return found
+
+
+def _could_be_a_part(key: ObjectKey, references: References) -> bool:
+    """Whether a workload with an unknown image can belong to a product beside it. Its data or its users would be left behind."""
+    return key.kind in CONTROLLERS and not references.of_kind(key, CLAIM) and not references.routes_of(key)
+
+
+def _product(key: ObjectKey, index: ObjectIndex, references: References) -> str:
+    templates = index.workloads[key]
+    if key.kind == PROMETHEUS:
+        return "prometheus"
+    if is_platform_object(key, index):
+        return next((product for pods in templates if (product := product_of_image(main_image(pods)))), short_kind(key).lower())
+    if not templates:
+        return ""
+    if _MADE_FOR_TAILSCALE in labels_of(index.objects[key]):
+        return "tailscale-operator"
+    product = product_of_image(main_image(templates[0]))
+    serves_the_lan = product == "coredns" and key.namespace != "kube-system"
+    return "" if serves_the_lan else product or _role(key, templates, references)
+
+
+def _role(key: ObjectKey, templates: Sequence[Pods], references: References) -> str:
+    """What a workload of an unknown product does for the cluster: `csi`, `agent` or `operator`. "" if it looks like an app."""
+    if any(_SIDECAR.search(program.short_image) and "csi-" in image_name(program.image) for program in running_programs(templates[0].spec)):
+        return "csi"
+    if key.kind not in ("Deployment", "StatefulSet", "DaemonSet") or references.of_kind(key, CLAIM):
+        return ""
+    has_rights = any(references.of_kind(account, "ClusterRoleBinding") for account in references.of_kind(key, "ServiceAccount"))
+    if key.kind == "DaemonSet" and _reads_its_node(templates) and not references.routes_of(key):
+        return "agent"
+    names = (key.name, image_name(main_image(templates[0])).rpartition("/")[2])
+    is_controller = any(name.rpartition("-")[2] in ("operator", "controller", "provisioner") or name.endswith("controller-manager") for name in names)
+    return "operator" if is_controller and has_rights else ""
+
+
+def _reads_its_node(templates: Sequence[Pods]) -> bool:
+    spec = templates[0].spec
+    folders = (value_at(volume, "hostPath.path") for volume in spec.get("volumes") or [])
+    return bool(spec.get("hostPID")) or any(folder and _AGENT_FOLDERS.fullmatch(folder) for folder in folders)

@@ -1,0 +1,1 @@
+"""What only the journals and moves of earlier releases need."""

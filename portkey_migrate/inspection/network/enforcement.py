@@ -1,0 +1,77 @@
+"""What enforces NetworkPolicies on a cluster, or will on a Talos that the plan has yet to install."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from itertools import pairwise
+from pathlib import Path
+from typing import NamedTuple
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import Plan, Task
+from portkey_migrate.inspection.network.plugins import CILIUM, cilium_settings, enforcer_in, policy_enforcer
+from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
+from portkey_migrate.systems.k3s.node_options import options_of
+from portkey_migrate.systems.talos.documents import documents_in, documents_of
+
+MATCH_MODE = "policyCIDRMatchMode"
+
+
+class Enforcement(NamedTuple):
+    program: str  # "": none is known
+    match_mode: str = ""  # of Cilium
+
+    def matches(self, what: str) -> bool:
+        """Whether an `ipBlock` can match `pods` or `nodes` (facts/cilium#what-an-ipblock-matches)."""
+        return self.program != CILIUM or what in self.match_mode
+
+
+def enforcement_on_k3s(context: Context) -> Enforcement:
+    """K3s has a controller of its own, unless an option turns it off."""
+    if (running := _running(context, "source")) and running.program:
+        return running
+    switches = (options_of(node).get("disable-network-policy", ["false"])[-1] for node in context.list("source", "Node"))
+    return Enforcement("" if any(switch != "false" for switch in switches) else "K3s")
+
+
+def enforcement_on_talos(context: Context) -> Enforcement | None:
+    """None: the role of `migrate` may not list DaemonSets."""
+    plan = context.plan
+    if not talos_runs(context):
+        return _of_tasks(plan.tasks.values(), plan) or _of_machines(plan)
+    running = _running(context, "target")
+    return running if running is None or running.program else _of_tasks(context.tasks_ahead, plan) or running
+
+
+def _running(context: Context, side: str) -> Enforcement | None:
+    program = policy_enforcer(context, side)
+    if program == CILIUM:
+        return Enforcement(CILIUM, cilium_settings(context, side).get("policy-cidr-match-mode", ""))
+    return None if program is None else Enforcement(program)
+
+
+def _of_tasks(tasks: Iterable[Task], plan: Plan) -> Enforcement | None:
+    for task in tasks:
+        commands = [words for words in task.commands.run if enforcer_in(words)]
+        if program := enforcer_in([task.name, *map(" ".join, commands)]):
+            return Enforcement(program, " ".join(_match_mode(words, plan) for words in commands))
+    return None
+
+
+def _match_mode(command: Sequence[str], plan: Plan) -> str:
+    """The value that a command of Helm gives the chart: the last one in its files, unless an option sets it."""
+    modes = [""]
+    for option, value in pairwise(command):
+        if option in ("--values", "-f"):
+            documents = documents_in(Path(plan.home, value.removeprefix("{plan}/")))
+            modes += [str(values[MATCH_MODE]) for values in documents if MATCH_MODE in values]
+    modes += [word.partition(MATCH_MODE)[2] for word in command if MATCH_MODE in word]
+    return modes[-1]
+
+
+def _of_machines(plan: Plan) -> Enforcement:
+    """A machine configuration can have the manifests of a network plugin, or turn on the policies of Flannel."""
+    text = str([documents_of(machine, plan) for machine in plan.nodes.values()])
+    mode = re.search(r"policy-cidr-match-mode: ([\"\w ]+)", text)
+    return Enforcement("Flannel" if "'kubeNetworkPoliciesEnabled': True" in text else enforcer_in([text]), mode[1] if mode else "")

@@ -1,0 +1,1 @@
+"""What the objects of a cluster say about its volumes, backups and databases. `data` moves them."""

@@ -1,0 +1,1 @@
+"""What the containers of a workload run, what they need, and why a Pod does not start."""

@@ -1,0 +1,116 @@
+"""Which images the Pods of a workload run. A digest names one image for ever, while a tag can be moved to another one."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec
+from portkey_migrate.core.model import AppInventory, Fields, Member, Ref, value_at
+from portkey_migrate.inspection.nodes.waiting import before_the_drain
+
+#: The imageID of an imported image has no repository, or one that containerd has made up.
+_IMPORTED = re.compile(r"[^@]*$|(.*/)?import-\d{4}-\d\d-\d\d@")
+
+
+def digest(reference: str) -> str:
+    """The digest `sha256:…` in an image reference or an imageID. "": it has none."""
+    return reference.partition("@")[2]
+
+
+def images_by_container(pods: Mapping[str, Any]) -> dict[str, str]:
+    return {str(one["name"]): str(one["image"]) for one in containers_of(pods)}
+
+
+def running_digests(context: Context, workload: Ref) -> dict[str, str]:
+    """Container → the digest of the image that it runs. For a CronJob: that of its newest run, unless its image was changed since."""
+    pods = context.pods(workload, ended=True)
+    if workload.kind == "CronJob":
+        images = images_by_container(pod_spec(workload.kind, context.get(workload).object))
+        pods = [pod for pod in pods if images_by_container(pod["spec"]) == images]
+    elif not (pods := [pod for pod in pods if is_ready(pod)]) and (known := _recorded_digests(context, workload)):
+        images = images_by_container(pod_spec(workload.kind, context.get(workload).object))
+        return {name: known[image] for name, image in images.items() if image in known}
+    return dict(found for pod in sorted(pods, key=lambda one: str(value_at(one, "metadata.creationTimestamp"))) for found in _digests(pod))
+
+
+def _recorded_digests(context: Context, workload: Ref) -> Mapping[str, str] | None:
+    """Image → the digest that ran, for a workload without a Pod. If everything moves at once, it is copied after it has stopped."""
+    recorded: Mapping[str, str] | None
+    if context.plan.all_at_once is not None and (before_the_stop := context.results.get("starts-need-no-registry")):
+        recorded = before_the_stop.values.get("digests", {}).get(f"{workload.kind}/{workload.namespace}/{workload.name}")
+    else:
+        recorded = before_the_drain(context).get("digests")
+    return recorded
+
+
+def running_tags(context: Context, workload: Ref) -> dict[str, str]:
+    """Image, without its digest → the digest that the Pods of a workload run for it."""
+    return {image.partition("@")[0]: found for image, found in digests_of(context.pods(workload)).items()}
+
+
+def digests_of(pods: Sequence[Mapping[str, Any]]) -> dict[str, str]:
+    """Image → the digest that these Pods run."""
+    return {images_by_container(pod["spec"])[name]: found for pod in pods for name, found in _digests(pod)}
+
+
+def _digests(pod: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    return ((name, digest(image)) for name, image in image_ids(pod).items() if not _IMPORTED.match(image))
+
+
+def images_from_the_disk(pod: Mapping[str, Any]) -> Iterator[str]:
+    """The images of a Pod that its node has not pulled. With `Always`, a registry has answered for an imported one."""
+    imported = {name for name, image in image_ids(pod).items() if _IMPORTED.match(image)}
+    for container in containers_of(pod["spec"]):
+        policy = container.get("imagePullPolicy")
+        if policy == "Never" or (policy != "Always" and container["name"] in imported):
+            yield container["image"]
+
+
+def image_ids(pod: Mapping[str, Any]) -> dict[str, str]:
+    """Container → the image from which the kubelet has created it."""
+    statuses = (status for part in ("initContainerStatuses", "containerStatuses") for status in value_at(pod, f"status.{part}") or [])
+    return {status["name"]: status["imageID"] for status in statuses if status.get("imageID")}
+
+
+def imported_images(context: Context, workload: Ref) -> dict[str, str]:
+    """Container → the checksum of its image, if that comes from no registry."""
+    pods = context.pods(workload, ended=True)
+    return {name: digest(image) or image for pod in pods for name, image in image_ids(pod).items() if _IMPORTED.match(image)}
+
+
+def is_still_pinned(context: Context, member: Member) -> bool:
+    """Whether a workload on Talos has a digest where K3s had only a tag."""
+    if not member.tagged_images:
+        return False
+    images = images_of(pod_spec(member.kind, context.get(member.ref("target")).object))
+    return any(digest(image) and image.partition("@")[0] in member.tagged_images for image in images)
+
+
+def changed_images(kind: str, workload: Mapping[str, Any], image_of: Callable[[str, str], str]) -> Fields:
+    """The lists of containers that change. `image_of`: the new image, from the name and the image of a container."""
+    fields = {}
+    for path in (f"{WORKLOADS[kind].template}.spec.{part}" for part in ("initContainers", "containers")):
+        containers = value_at(workload, path) or []
+        wanted = [{**found, "image": image_of(found["name"], found["image"])} if "image" in found else found for found in containers]
+        if wanted != containers:
+            fields[path] = wanted
+    return fields
+
+
+def updates_side_by_side(deployment: Mapping[str, Any] | None) -> bool:
+    """Whether another image would put a second Pod on the volumes of a Deployment that has only one (facts/kubernetes#rollout-strategies)."""
+    volumes = value_at(deployment, "spec.template.spec.volumes") or ()
+    has_data = any(not volume.keys().isdisjoint(("persistentVolumeClaim", "nfs", "csi")) for volume in volumes)
+    return has_data and value_at(deployment, "spec.replicas") == 1 and value_at(deployment, "spec.strategy.type") != "Recreate"
+
+
+def images_of(pods: Mapping[str, Any]) -> set[str]:
+    return {str(container["image"]) for container in containers_of(pods)}
+
+
+def pins_images(inventory: AppInventory) -> bool:
+    """Whether the copies of the app's workloads name their images by digest."""
+    return bool(inventory.volumes or inventory.shares)

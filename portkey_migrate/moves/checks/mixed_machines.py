@@ -1,0 +1,157 @@
+"""Keeps Pods away from machines for which their images are not built. The scheduler does not look at images."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
+from typing import NamedTuple
+
+from portkey_migrate.apps.patch_commands import kubectl_lines
+from portkey_migrate.apps.workloads.admission import spec_on_talos, starting_members
+from portkey_migrate.apps.workloads.node_demands import repelling_taints, selected_nodes
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.nodes.architectures import LOSS, Builds, architecture_of, architectures_in, images_of, lacking_images, read_builds
+from portkey_migrate.inspection.nodes.node_liveness import nodes_of
+from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, ARM_32
+from portkey_migrate.inspection.nodes.placement import is_selected, places_of
+from portkey_migrate.inspection.nodes.talos_nodes import patch_lines, talos_nodes, talos_runs
+from portkey_migrate.inspection.workloads.images import images_from_the_disk
+from portkey_migrate.machines.drain import pods_on
+
+
+class _Start(NamedTuple):
+    """A Pod that will start on another machine."""
+
+    workload: ObjectKey
+    spec: Object
+    nodes: Sequence[Object]  # among which the scheduler chooses
+    subject: str  # that can accept the loss
+
+
+@check(
+    real_case="test_plan_remedies.py::test_image_gets_its_machine",
+    needs_target=False,
+    sources="facts/kubernetes#architectures-of-images",
+)
+def images_fit_the_machines(context: Context) -> CheckResult:
+    """In a home with several architectures, a move or a drain can start a Pod only on a machine for which its images are built.
+
+    In any home, a drain warns of the images that were imported to its machine.
+    """
+    results = [*_imported_images(context, context.node.name)] if context.node is not None else []
+    on_talos = talos_nodes(context) if context.node is None else ()
+    architectures = architectures_in(context.list("source", "Node"), on_talos)
+    if len(architectures) <= 1:
+        return worst_of(results, skip("all machines have the same architecture", cluster="both"))
+    starts = [*(_of_app(context) if context.node is None else _of_drain(context, context.node.name))]
+    builds = read_builds(context, read_assignment(context, context.app), [start.workload for start in starts], on_talos)
+    results += [result for start in starts if (result := _wrong_machine(context, start, builds, architectures) or _doubt(start, builds))]
+    results += _databases_of_32_bits(context) if context.node is None else ()
+    return worst_of(results, ok("each image is built for the machines that can get its Pod", cluster="both"))
+
+
+def _of_app(context: Context) -> Iterator[_Start]:
+    """If the plan creates Talos, a machine that it does not convert gets no Pod."""
+    inventory = inventory_of(context)
+    planned = context.plan.nodes if not talos_runs(context) else ()
+    for member in starting_members(inventory) if not inventory.installed else ():
+        spec = spec_on_talos(context, member)
+        nodes = [node for node in selected_nodes(context, spec) if not repelling_taints(spec, node) and (not planned or _name(node) in planned)]
+        on_k3s = pod_spec(member.kind, context.get(member.ref("source")).object)
+        yield _Start(ObjectKey(member.kind, member.namespace, member.name), on_k3s, nodes, context.subject)
+
+
+def _of_drain(context: Context, machine: str) -> Iterator[_Start]:
+    if context.machine is not None and context.machine.is_last_server:
+        return
+    assignment = read_assignment(context)
+    others = [place.node for place in places_of(context, "source") if _name(place.node) != machine]
+    for pod in (pod for pod in pods_on(context, machine) if ObjectKey.of(pod) in assignment.objects):
+        workload = assignment.index.top(ObjectKey.of(pod))
+        nodes = [node for node in others if is_selected(pod, node) and not repelling_taints(pod["spec"], node)]
+        yield _Start(workload, pod["spec"], nodes, next((f"app/{app}" for app in assignment.places[workload].apps), context.subject))
+
+
+def _imported_images(context: Context, machine: str) -> Iterator[CheckResult]:
+    """It only warns, because the other machines may have them too. An installation of K3s without internet imports those of its own Pods."""
+    if context.machine is not None and context.machine.is_last_server:
+        return
+    images: set[str] = set()
+    for pod in pods_on(context, machine):
+        if pod["metadata"]["namespace"] != "kube-system":
+            images.update(images_from_the_disk(pod))
+    if images:
+        what = f"{machine} has not pulled {listed(sorted(images))} from a registry, so no other machine may be able to start these Pods"
+        fix = "first push each image to a registry outside K3s, and let its workload pull it from there. Talos needs that too"
+        yield warn(what, fix, cluster="source", **{FOR_THE_QUESTION: f"{what}."})
+
+
+def _wrong_machine(context: Context, start: _Start, builds: Mapping[str, Builds], architectures: set[str]) -> CheckResult | None:
+    wrong = [node for node in start.nodes if lacking_images(start.spec, node, builds)]
+    if not wrong:
+        return None
+    image = lacking_images(start.spec, wrong[0], builds)[0]
+    known = (builds[name].architectures for name in images_of(start.spec) if name in builds and not builds[name].doubt)
+    fitting = sorted(architectures.intersection(*known))
+    workload = f"{start.workload.kind} {start.workload.name}"
+    what = f"{image} is not built for {architecture_of(wrong[0])}"
+    if fitting and (context.node is not None or len(wrong) < len(start.nodes)):
+        what += f", and {workload} could start on {listed([*map(_name, wrong)])}"
+        fix = _select(context, start.workload, fitting)
+    else:
+        what += f", so Talos has no machine for {workload}"
+        possible = " or ".join(name for name in fitting if name != ARM_32)
+        machine = f"first give Talos a machine with {possible}, or " if possible else ""
+        fix = [Fix(f"{machine}give {workload} an image that is also built for {architecture_of(wrong[0])}")]
+    if context.node is None and talos_runs(context) and context.exists(start.workload.ref("target")):
+        fix.append(Fix("after a change to the workload, remove the copy that Talos has", back_to_planned(context.subject)))
+    images = chain.from_iterable(lacking_images(start.spec, node, builds) for node in wrong)
+    return report(context, LOSS, images, what, fix, subject=start.subject, cluster="both")
+
+
+def _select(context: Context, workload: ObjectKey, architectures: Sequence[str]) -> list[Fix]:
+    if len(architectures) == 1:
+        lines = patch_lines({"nodeSelector": {ARCHITECTURE: architectures[0]}})
+    else:
+        terms = [{"matchExpressions": [{"key": ARCHITECTURE, "operator": "In", "values": architectures}]}]
+        lines = patch_lines({"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}}})
+    advice = f"add to the spec of the Pods of {workload.kind} {workload.name}, which restarts them:"
+    if read_assignment(context, context.app).deployers.source_of(workload):
+        return [FileEdit(f"in Git, {advice}"), *lines]
+    edit = kubectl_lines(context, "source", ["-n", workload.namespace, "edit", workload.kind.lower(), workload.name])
+    return [Fix(advice), *lines, Fix("in its manifest, or with:"), *edit]
+
+
+def _doubt(start: _Start, builds: Mapping[str, Builds]) -> CheckResult | None:
+    """`migrate` has no login for a private registry, so this only warns."""
+    for image in (image for image in images_of(start.spec) if image in builds):
+        if untried := sorted({*map(architecture_of, start.nodes)} - {"", *builds[image].architectures}):
+            what = f"it is not known whether {image} is built for {' and '.join(untried)}"
+            fix = f"if it is not, give the workload a node selector for {ARCHITECTURE}"
+            return warn(f"{what}: {builds[image].doubt}", fix, cluster="both", **{FOR_THE_QUESTION: f"I{what[1:]}.", FOR_THE_EVENING: True})
+    return None
+
+
+def _databases_of_32_bits(context: Context) -> Iterator[CheckResult]:
+    inventory = inventory_of(context)
+    narrow = {_name(node) for node in context.list("source", "Node") if architecture_of(node) == ARM_32}
+    servers = {database.member for database in inventory.databases if database.engine == "postgres"}
+    for member in inventory.members:
+        if member.label in servers and narrow.intersection(nodes_of(context.pods(member.ref("source")))):
+            what = f"PostgreSQL in {member.kind} {member.name} runs on 32-bit ARM, and its 64-bit build on Talos refuses these files"
+            fix = "restore a dump into a PostgreSQL on a 64-bit machine first, or move the app by hand (`migrate adopt`)"
+            yield report(context, LOSS, [f"{member.kind}/{member.label}"], what, fix, cluster="both")
+
+
+def _name(node: Object) -> str:
+    return str(node["metadata"]["name"])

@@ -1,0 +1,128 @@
+"""Whether the plan can finish: each of its apps can move, and everything else on K3s is accounted for."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
+from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
+from portkey_migrate.apps.objects.health import health_of_app, health_of_the_platform
+from portkey_migrate.apps.platform.later_settings import settings_that_would_end
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ARGOCD
+from portkey_migrate.core.errors import Blocked, Unreachable, Usage
+from portkey_migrate.core.hints import FileEdit, Fix, file_lines
+from portkey_migrate.core.model import AppInventory, Plan
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.assignment.selection import selectors_by_name
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS
+from portkey_migrate.inspection.platform.provided import task_for_method, tasks_before
+from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
+from portkey_migrate.moves.checks.all_machines import not_checked, obstacles_of_other_machines
+from portkey_migrate.moves.order.proof import prove
+from portkey_migrate.traffic.acme.task import traefik_certificates_can_move
+
+_SHOWN = 8
+_SOURCES = "facts/k3s#the-last-server"
+_CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish"
+
+
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+def everything_is_assigned(context: Context) -> CheckResult:
+    """Each workload, claim and route of K3s moves or is left behind by the plan. Talos has the newest keys and settings, and all are healthy."""
+    result = _unassigned(context)
+    if not result.passes or context.plan.all_at_once is not None or not context.has_target:
+        return result
+    results = [*settings_that_would_end(context), health_of_the_platform(context)]
+    for subject in (f"app/{name}" for name in context.plan.apps):
+        inventory = context.migration.recorded(subject) if context.migration.reached(subject, "routed") else None
+        results += [health_of_app(subject, inventory, context)] if isinstance(inventory, AppInventory) else []
+    waiting = next((found for found in results if found.verdict == "not-yet"), None)
+    return waiting or worst_of([found for found in results if found.verdict != "ok"], result)
+
+
+def _unassigned(context: Context) -> CheckResult:
+    try:
+        unassigned = context.migration.unassigned()
+    except Blocked as error:
+        return unknown(error.what, error.advice, cluster="source")
+    if unassigned:
+        advice = Fix("add each to an app in phases/apps.yaml. To give them up, add to phases/migration.yaml:")
+        fix = [*_entries_for_routes(context, unassigned), advice, *file_lines("leave-behind:", "  objects:", *(f"  - {name}" for name in unassigned))]
+        what = f"these would end with K3s, because they move with no app: {listed(unassigned, _SHOWN)}"
+        return block(what, fix, value=len(unassigned), threshold=0, cluster="source")
+    return ok("each workload, claim and route of K3s is accounted for", value=0, threshold=0, cluster="source")
+
+
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+def plan_can_finish(context: Context) -> CheckResult:
+    """Before K3s loses its first machine: no app or machine is refused, the order works to its end, and nothing would end with K3s unnamed."""
+    plan = context.plan
+    if context.node is not None and context.node.new is not None:
+        return skip("a new machine takes nothing from K3s", cluster="source")
+    if any(context.migration.reached(f"node/{name}", "detached") for name in plan.k3s_machines):
+        return skip("a machine has left K3s already", cluster="source")
+    if refused := context.migration.stranded():
+        what = f"the plan cannot finish, because these apps cannot move: {listed([f'{name} ({why})' for name, why in refused.items()], _SHOWN)}"
+        return block(what, Fix(to_copy="migrate preflight"), value=len(refused), threshold=0, cluster="source")
+    order = prove(context)
+    data = [data_on_machines_is_in_the_plan] if plan.all_at_once is None else []  # `begin-downtime` runs it itself
+    before_the_end = (everything_is_assigned, *data) if order.passes and ends_k3s(plan, context) else ()
+    result = next((result for run in before_the_end if not (result := run(context)).passes), order)
+    if not result.passes:
+        return result
+    return worst_of([result, *_certificates_of_traefik(context), _applications_reach_talos(context), *_other_machines(context)], result)
+
+
+def _certificates_of_traefik(context: Context) -> list[CheckResult]:
+    """Their task runs only when Talos has a Traefik, which is after the first conversion."""
+    result = traefik_certificates_can_move(context)
+    return [] if result.passes else [result]
+
+
+def _applications_reach_talos(context: Context) -> CheckResult:
+    """`target-gitops-is-paused` can demand them only once Talos exists. It is a warning, because a task of the owner's own can bring them too."""
+    plan = context.plan
+    if context.has_target or not context.uses("target", ARGOCD) or not plan.knows("missing-task"):
+        return skip("Talos is asked for the Applications before each move")
+    installed = [name for name, app in plan.apps.items() if app.installed]
+    for application, apps in applications_of_apps(read_assignment(context), installed).items():
+        for app in sorted(apps & plan.apps.keys()):
+            if not task_for_method(tasks_before(context, f"app/{app}"), COPY_APPLICATIONS):
+                fix = FileEdit("unless you create it yourself, add after the task that installs Argo CD", f"- {{ task: {COPY_APPLICATIONS} }}")
+                return warn(f"app/{app} needs Application {application.name} on Talos, and no earlier task copies it", fix, cluster="source")
+    return ok("a task copies the Applications to Talos")
+
+
+def _other_machines(context: Context) -> list[CheckResult]:
+    """A machine that does not answer is an obstacle like any other, and does not end the checks of the subject."""
+    try:
+        try:
+            return [*obstacles_of_other_machines(context)]
+        except Unreachable:  # a single lost reply
+            return [*obstacles_of_other_machines(context)]
+    except (Unreachable, Usage) as error:
+        return [not_checked(context.plan, error)]
+
+
+def _entries_for_routes(context: Context, unassigned: Sequence[str]) -> list[Fix]:
+    """The lines that carry the routes without a workload."""
+    has_routes = any(ObjectKey.parse(name).kind in ROUTE_KINDS for name in unassigned)
+    apps = read_assignment(context).missing_apps() if has_routes else {}
+    lines = []
+    for name, keys in apps.items():
+        lines += [f"  {name}:", "    method: stateless", "    soak: 0s", "    select:"]
+        for selector in selectors_by_name(keys):
+            lines += [f"    - namespace: {selector.namespace}", "      names:", *(f"      - {text}" for text in selector.names)]
+    advice = Fix("routes without a workload are apps of their own. Add these to phases/apps.yaml, and to a phase like the other apps:")
+    return [advice, *file_lines("apps:", *lines)] if apps else []
+
+
+def ends_k3s(plan: Plan, context: Context) -> bool:
+    """Whether the phases of the plan convert every node of K3s."""
+    converted = {name for name in plan.k3s_machines if plan.phase_of(f"node/{name}")}
+    return bool(converted) and all(node["metadata"]["name"] in converted for node in context.list("source", "Node"))

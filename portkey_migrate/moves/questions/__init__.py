@@ -1,0 +1,1 @@
+"""What the operator is asked before a command of the plan runs, or a downtime begins."""

@@ -1,0 +1,232 @@
+"""The phases of a plan: preparation, Talos, its platform, waves of machines and apps, the end of K3s."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+from portkey_migrate.core.model import EXPORTED
+from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, TALOS_RUNS
+from portkey_migrate.core.model.versions import VERSIONS
+from portkey_migrate.core.text import listed
+from portkey_migrate.planning.files import first_apps, relocations, retirement
+from portkey_migrate.planning.files.commits import needed_commits
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.order.search import Wave
+from portkey_migrate.planning.platform import gitops, ingress, installs, talos_pools
+from portkey_migrate.planning.platform.addresses import kept, serves_at_nodes
+from portkey_migrate.planning.platform.installs import Item
+from portkey_migrate.planning.platform.platform_services import ending_with_k3s
+from portkey_migrate.traffic.tunnels import way_to_the_ingress
+
+_APPS_IN_A_ROW = 4
+_SIDE_BY_SIDE = "The apps move one after the other, and soak side by side. The last row commits them."
+
+Row = Item | list[Item]
+
+
+class Phase(NamedTuple):
+    name: str
+    goal: str
+    rows: Sequence[Row]
+    comment: str = ""
+
+
+def phases(home: Home) -> list[Phase]:
+    """The phases that this home needs."""
+    comment = "Each task is a short downtime of one app. `return-volumes` in migration.yaml can leave them all out."
+    last = Phase("volumes", "Each volume is on the machine that had it", relocations.tasks_on_talos(home), comment)
+    return [*_until_k3s_ends(home), *([last] if last.rows else [])]
+
+
+def _until_k3s_ends(home: Home) -> list[Phase]:
+    *waves, end = home.order.waves
+    without_workloads = [app.name for app in home.apps if not app.workloads]
+    if home.all_at_once:
+        return _all_at_once(home, home.order.machines, without_workloads + [app for wave in waves for app in wave.apps])
+    first = waves[0].machines
+    freed = f", and {first[0]} has no data" if home.order.relocations else ""
+    routes = [Item({"app": name}) for name in without_workloads]
+    found = [
+        Phase("ready", f"The users know about the move{freed}", list(_preparation(home))),
+        Phase("bootstrap-talos", f"Talos runs on {listed(first)}, still without apps", list(_bootstrap(home, *first)) if first else []),
+        Phase("platform", "Talos has what the apps need", [*_platform(home), *gitops.tasks_before_apps(home)]),
+        Phase("routes", "Both clusters serve the routes and Services without a workload", [routes] if routes else []),
+    ]
+    for n, wave in enumerate(waves):
+        found += [_phase_of_machines(wave.machines if n else ()), phase_of_apps(home, wave.apps, is_first=not n)]
+    return [phase for phase in (*found, _last_phase(list(_end(home, end.machines)))) if phase.rows]
+
+
+def phases_of_waves(home: Home, waves: Sequence[Wave]) -> list[Phase]:
+    """Only the machines and the apps of an order, for a Talos that has its platform."""
+    found = []
+    for wave in waves[:-1]:
+        found += [_phase_of_machines(wave.machines), phase_of_apps(home, wave.apps)]
+    return [phase for phase in (*found, _last_phase(_joined(waves[-1].machines))) if phase.rows]
+
+
+def phase_of_apps(home: Home, apps: Sequence[str], *, is_first: bool = False) -> Phase:
+    name = "first-app" if is_first and len(apps) == 1 else "apps"
+    return Phase(name, f"Talos runs {listed(apps)}", list(_wave(home, apps)), _SIDE_BY_SIDE if len(apps) > 1 else "")
+
+
+def _phase_of_machines(machines: Sequence[str]) -> Phase:
+    return Phase("machines", f"Talos also runs on {listed(machines)}", _joined(machines), "The next apps need them.")
+
+
+def _last_phase(rows: Sequence[Row]) -> Phase:
+    return Phase("end-of-k3s", "Nobody uses K3s any more", rows, "Until the names point to Talos, all requests go through K3s.")
+
+
+def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> list[Phase]:
+    """Everything stops, all machines are converted, and everything starts again. An app waits for its files, and GitOps for the apps."""
+    for_dns = first_apps.for_dns(home)
+    for_logins = [app for app in first_apps.for_logins(home) if app not in for_dns]
+    others = [app for app in apps if app not in for_dns]
+    names = [Item({"task": "names-lead-to-talos"})] if any(app.hosts for app in home.apps) else []
+    keeps_records = bool(home.addresses("source")) and kept(home).issuperset(home.addresses("source"))
+
+    def each(state: str, chosen: Sequence[str] = apps) -> list[Row]:
+        return [[Item({"app": app, **({"to": state} if state else {})}) for app in chosen]] if chosen else []
+
+    rows: list[Row] = [
+        Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine"),
+        *each("prepared"),
+        Item({"task": "begin-downtime"}, "says how long it will be, and asks"),
+        *each(EXPORTED, others),
+        *(Item({"app": app, "to": EXPORTED}, "DNS stops last") for app in reversed(for_dns)),
+        Item({"task": "export-k3s"}, "its objects, with the values of Secrets"),
+        Item({"node": machines[0], "to": "installed"}),  # the others would wait for etcd for only 30 minutes (facts/talos#joining)
+        *_network(home, machines[0]),
+        *_joined(machines),
+        *_platform(home),
+        *gitops.tasks_before_apps(home),
+        *(Item({"app": app, "to": "protected"}, "DNS starts first") for app in for_dns),
+        *installs.tasks_after_dns(home),
+        *([] if keeps_records else names),
+        *(Item({"app": app, "to": "protected"}, "the routes of other apps need it") for app in for_logins),
+        *each("protected", [app for app in others if app not in for_logins]),
+        *(names if keeps_records else []),  # nobody has to wait for its question
+        *each(""),
+        *gitops.tasks_after_apps(home),
+    ]
+    return [
+        Phase("ready", "The users know about the evening", list(_preparation(home))),
+        Phase(
+            "all-at-once", "Everything runs on Talos", rows if any(machine.etcd for machine in home.machines) else rows[1:],
+            "The files of the apps are exported before, while they run. From begin-downtime on, all apps are down until they start on Talos.",
+        ),
+    ]  # fmt: skip
+
+
+def _platform(home: Home) -> list[Item]:
+    """Traefik gets its certificates before any later task copies a route, for which it would order one."""
+    items = list(installs.tasks(home))
+    if ingress.carries_certificates(home, installs.releases(home)):
+        after_traefik = [number for number, item in enumerate(items, 1) if "traefik" in str(item.values.get("run"))]
+        comment = "those that it has ordered; it runs again when K3s has renewed one"
+        items.insert(max(after_traefik, default=0), Item({"task": COPY_TRAEFIK_CERTIFICATES}, comment))
+    if talos_pools.has_several_networks(home) and not home.all_at_once:
+        items.append(Item({"task": "services-are-in-their-networks", "done": "services-keep-their-networks"}, "before they get any route"))
+    return items
+
+
+def _preparation(home: Home) -> Iterator[Row]:
+    yield Item({"task": "users-are-informed", "ask": "Do the users of these apps know about the move and the planned downtimes?"})
+    if home.target is None and not home.converts_machines:
+        question = "K3s has only one machine. Does Talos run on another one, and is its context in your kubeconfig?"
+        yield Item({"task": TALOS_RUNS, "ask": question}, "then run `migrate init --replan --target-context NAME`, which sees what Talos has")
+    if home.converts_machines:  # the checks of the apps would refuse them only after K3s has lost a machine
+        checks = {commit.task: commit.check for commit in needed_commits(home) if commit.task}
+        yield from (Item({"task": task, "done": check}, "prints the lines to commit") for task, check in checks.items())
+    yield from installs.questions(home)
+    if home.converts_machines or installs.releases(home):
+        yield Item({"task": "download-charts"}, "and renders them, so that no installation depends on a chart repository")
+    yield from relocations.tasks_on_k3s(home)
+    if any(machine.vm for machine in home.machines):
+        yield Item({"task": "vm-snapshots"}, "one snapshot of each VM")
+
+
+def _bootstrap(home: Home, first: str, *others: str) -> Iterator[Row]:
+    if any(machine.etcd for machine in home.machines):
+        yield Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine")
+    yield Item({"task": "pause-k3s-reboots"}, "K3s could stop if an update restarted another machine meanwhile")
+    yield Item({"node": first, "to": "installed"})
+    yield from _network(home, first)
+    yield from _joined([first, *others])
+    yield Item({"task": "talos-etcd-snapshot"})
+
+
+def _network(home: Home, first: str) -> Iterator[Row]:
+    """Creates the cluster on the first machine, and gives it a network."""
+    yield Item({"task": "bootstrap-etcd"}, f"once, on {first}")
+    yield from installs.tasks_before_cilium(home)
+    cilium = [
+        "helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io", "--version", VERSIONS["cilium"].proposed,
+        "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
+    ]  # fmt: skip
+    why = "nodes become ready only with a network"
+    if serves_at_nodes(home):
+        done = [*installs.KUBECTL, "--namespace=kube-system", "get", "daemonset/cilium"]
+        yield Item({"task": "install-cilium", "run": cilium, "done": done, "timeout": "15m"}, why)
+        return
+    pool = [*installs.KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/load-balancer.yaml"]
+    yield Item({"task": "addresses-are-free", "ask": installs.ADDRESSES.format(file="talos/load-balancer.yaml")})
+    done = [*installs.KUBECTL, "get", "ciliumloadbalancerippool/talos", "ciliuml2announcementpolicy/all"]
+    yield Item({"task": "install-cilium", "run": [cilium, pool], "done": done, "timeout": "15m"}, why)
+
+
+def _joined(machines: Sequence[str]) -> list[Row]:
+    return [Item({"node": name, "to": "joined"}) for name in machines]
+
+
+def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
+    """`machines`: those that are converted in this phase."""
+    yield from gitops.tasks_after_apps(home)
+    has_names = any(app.hosts for app in home.apps)
+    of_ingress, staying = ingress.addresses(home) if has_names else ([], [])
+    # After either task, `migrate finish` and the conversion of the last server check the names.
+    if of_ingress:
+        yield Item({"task": "move-ingress-address"}, "so your DNS records and port forwarding stay as they are")
+    if has_names and (staying or not of_ingress):
+        yield Item({"task": "names-lead-to-talos"}, "says which DNS records to change, and checks them")
+    moving = {address for app in home.apps if ingress.talos_has_a_pool(home) and not app.installed for address in app.moving_addresses}
+    ending = {app.name: [address for address in app.addresses if address not in moving] for app in home.apps}
+    ending |= {name: [place for place in places if place not in of_ingress] for name, places in ending_with_k3s(home).items()}
+    if moved := [f"{name} ({', '.join(addresses)})" for name, addresses in ending.items() if addresses]:
+        question = f"These addresses end with K3s: {', '.join(moved)}. Do their clients use the one on Talos?"
+        yield Item({"task": "clients-use-new-addresses", "ask": question})
+    if home.retired:
+        yield from retirement.end_of_k3s(home, machines)
+        return
+    if machines:
+        question = (
+            f"K3s ends when {machines[-1]} is converted. After that, an app can return only if the disk of K3s was kept. Does each app work on Talos?"
+        )
+        yield Item({"task": "k3s-may-end", "ask": question})
+        yield from _joined(machines)
+        return
+    # No conversion of the last server runs this check here, because the operator switches K3s off.
+    yield Item({"task": "nothing-is-forgotten", "done": "everything-is-assigned"}, "blocks while a workload, claim or route would end with K3s")
+    names = ", ".join(machine.name for machine in home.machines)
+    yield Item({"task": "k3s-may-end", "ask": f"Does each app work on Talos? Then run `migrate finish`, and switch off K3s ({names})."})
+
+
+def _wave(home: Home, apps: Sequence[str]) -> Iterator[Row]:
+    """Only apps without data share a row before the soak, because they have no downtime. A tunnel has a row of its own."""
+    assigned = home.assignment.apps
+    tunnels = [name for name in apps if way_to_the_ingress(assigned[name], home.assignment) is not None]
+    for is_shared, names in groupby(apps if len(apps) > 1 else (), lambda name: home.proposals[name].method == "stateless" and name not in tunnels):
+        items = [Item({"app": name, "to": "protected"}) for name in names]
+        if is_shared:
+            yield from (items[n : n + _APPS_IN_A_ROW] for n in range(0, len(items), _APPS_IN_A_ROW))
+            continue
+        for item in items:
+            if [item.values["app"]] == tunnels[:1]:
+                later = (name for name in apps[apps.index(tunnels[0]) + 1 :] if assigned[name].routes)
+                yield from (Item({"app": name, "to": "prepared"}, f"{tunnels[0]} needs its routes on Talos") for name in later)
+            yield item
+    commits = [Item({"app": name}) for name in apps]
+    yield from [commits] if len(apps) > 1 else commits

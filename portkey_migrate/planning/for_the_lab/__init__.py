@@ -1,0 +1,1 @@
+"""The description of a cluster from which the lab builds a rehearsal."""

@@ -1,0 +1,348 @@
+"""Everything that `migrate init` knows about a home."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from ipaddress import IPv4Network
+from typing import Any
+
+from portkey_migrate.apps.platform.seed import secrets_to_seed
+from portkey_migrate.core.cluster.names import CEPH_RBD
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.core.model.ways import COPY, OPERATOR, REPLICATE
+from portkey_migrate.core.text import duration, listed
+from portkey_migrate.data.discovery import Mount, list_mounts
+from portkey_migrate.inspection.assignment.assignment import Assignment, propose
+from portkey_migrate.inspection.assignment.objects import CLAIM
+from portkey_migrate.inspection.network.cluster_networks import networks_of_nodes
+from portkey_migrate.inspection.network.dhcp_servers import serves_dhcp
+from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.nodes.architectures import BuildReader
+from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
+from portkey_migrate.inspection.storage.nfs import share_of
+from portkey_migrate.inspection.storage.ways import Ways
+from portkey_migrate.moves.order.proof import TWO_CONTROL_PLANES
+from portkey_migrate.planning.answers import Answers
+from portkey_migrate.planning.k3s.apps import FoundApp, describe_apps
+from portkey_migrate.planning.k3s.contents import Contents
+from portkey_migrate.planning.k3s.local_data import LocalData, local_data
+from portkey_migrate.planning.k3s.longhorn_disks import LonghornDisks
+from portkey_migrate.planning.k3s.machine_facts import MachineFacts
+from portkey_migrate.planning.k3s.machines import Machine, machine_of
+from portkey_migrate.planning.k3s.networks import Choice, choose_for_talos, networks_of
+from portkey_migrate.planning.k3s.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, components, recognize
+from portkey_migrate.planning.k3s.proposed_methods import Proposal, propose_methods
+from portkey_migrate.planning.order.order import SOAK, find_order, nodes_named_by_apps, search_for
+from portkey_migrate.planning.order.search import Order
+from portkey_migrate.systems.k3s.hardware import WIFI
+from portkey_migrate.systems.kube.helm_values import ChartValues
+from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, address_range, ranges_of
+
+# ---- the home ----
+
+_ACCOUNT_FOR_THEM = "Before K3s ends, name each in `select` of an app or in `leave-behind`"
+
+
+@dataclass(frozen=True)
+class Home:
+    """`target` is None if the Talos cluster does not exist yet."""
+
+    name: str
+    timezone: str
+    source: Contents
+    target: Contents | None = None
+    vms: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # of Proxmox, by the name of the machine: {id, host, config}
+    charts: Mapping[str, str] = field(default_factory=dict)  # chart → the folder of the Git checkout that installs it
+    all_at_once: bool = False  # the strategy in which everything stops before the machines are converted
+    api_addresses: Collection[str] = ()  # the name and the IP addresses with which the kubeconfig reaches K3s
+    values_on_k3s: Callable[[ObjectKey], ChartValues | None] = lambda _: None  # None: they cannot be read
+    values_in_git: Callable[[str], Mapping[str, Any] | None] = lambda _: None  # of a file in the checkout; None: it is not there
+    files_in_git: Callable[[str], Mapping[str, str | None]] = lambda _: {}  # below a folder of the checkout; None: it is no readable text
+    zone_of_k3s: str = ""  # "": K3s has not told it
+    facts: Mapping[str, MachineFacts] = field(default_factory=dict)  # by the name of the machine
+    retired: Sequence[str] = ()  # machines that get no Talos
+    overlays: Mapping[str, str] = field(default_factory=dict)  # of the boards that the owner has named
+    build_reader: BuildReader | None = None  # None: no registry is asked
+    answers: Answers | None = None  # None: there is no plan yet
+
+    def with_facts(self, facts: Mapping[str, MachineFacts]) -> Home:
+        """A copy that keeps what was computed about the apps, which takes seconds for a large cluster."""
+        home = replace(self, facts=facts)
+        vars(home).update(assignment=self.assignment, apps=self.apps, proposals=self.proposals)
+        return home
+
+    @cached_property
+    def on_talos(self) -> Contents:
+        """Like `target`, but empty if Talos does not exist yet."""
+        return self.target or Contents({})
+
+    @cached_property
+    def assignment(self) -> Assignment:
+        return self.answers.assignment(self.source.cluster) if self.answers else propose(self.source.cluster)
+
+    @cached_property
+    def ways(self) -> Ways:
+        return Ways(self.assignment.index)
+
+    @cached_property
+    def mounts(self) -> list[Mount]:
+        return list_mounts(self.assignment, None)
+
+    @cached_property
+    def apps(self) -> list[FoundApp]:
+        return describe_apps(self.assignment, self.mounts, self.products[0].gitops)
+
+    @cached_property
+    def machines(self) -> list[Machine]:
+        """Those that K3s needs longest come last: its servers, and of these the one through which the kubeconfig reaches it."""
+        found = [machine_of(node, self.apps, self.vms, self.facts) for node in self.source.all("Node")]
+        found = [machine._replace(overlay=self.overlays.get(machine.name, "")) for machine in found]
+        named = {machine.name for machine in found if {machine.address, machine.name} & {*self.api_addresses}}
+        needed = {app.nodes for app in self.apps}
+        found.sort(key=lambda machine: (machine.server, machine.name in named, (machine.name,) in needed, len(machine.devices), machine.name))
+        return found
+
+    @property
+    def converted(self) -> list[Machine]:
+        """The machines that get Talos."""
+        return [machine for machine in self.machines if machine.name not in self.retired] if self.converts_machines else []
+
+    @cached_property
+    def local_data(self) -> list[LocalData]:
+        return [*local_data(self.assignment, self.mounts, self.machines)] if self.converts_machines else []
+
+    @cached_property
+    def longhorn_disks(self) -> LonghornDisks:
+        return LonghornDisks(self.source.cluster, self.converted)
+
+    @cached_property
+    def order(self) -> Order:
+        machines = {machine.name: machine.vm for machine in self.converted}
+        builds = self.build_reader.read(self.assignment, self.assignment.index.workloads, ()) if machines and self.build_reader else {}
+        search = search_for(self.assignment, [app for app in self.apps if app.workloads], self.proposals, machines, builds)
+        search = self.answers.search(search) if self.answers else search
+        if machines:
+            longhorn = self.longhorn_disks.storage(self.mounts, self.answers.plan if self.answers else search.needs.plan)
+            search = replace(search, needs=replace(search.needs, longhorn=longhorn))
+            return find_order(search, self.local_data, all_at_once=self.all_at_once)
+        there = [node["metadata"]["name"] for node in self.on_talos.all("Node")]
+        return search.without_counting()._replace(node_names={node: there for node in nodes_named_by_apps(search.needs) if node not in there})
+
+    @cached_property
+    def products(self) -> tuple[Products, Products]:
+        """Of the source and of the target. What a new cluster lacks is installed as on K3s."""
+        source, found = recognize(self.source), recognize(self.on_talos)
+        gitops, ingress = (there if there != NONE else here for here, there in zip(source[:2], found[:2], strict=True))
+        return source, Products(gitops, ingress, found.volumes or self._storage_for_talos(source.volumes))
+
+    def _storage_for_talos(self, storage: str) -> str:
+        """The storage of K3s, if it can be installed on Talos or outlasts K3s. Otherwise the disks of the nodes take the copies."""
+        is_usable = {"": True, LONGHORN: True, NFS: not self._nfs_ends_with_k3s, CEPH_RBD: not MachineData(self.source).ceph_machines()}
+        return storage if is_usable.get(storage) else LOCAL_PATH
+
+    @cached_property
+    def _nfs_ends_with_k3s(self) -> bool:
+        """Whether machines of K3s serve all NFS volumes."""
+        shares = [share for volume in self.source.all("PersistentVolume") if (share := share_of(volume))]
+        return bool(shares) and all(map(MachineData(self.source).nfs_machines, shares))
+
+    @cached_property
+    def data_without_app(self) -> list[Data]:
+        """Data on the machines that get Talos, which no app of the plan takes along and no `leave-behind` asks about or names."""
+        # The data of an operator's database is not offered for `leave-behind`: it moves with its app, or that app is refused.
+        copied = {
+            (CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps for claim in app.claims if claim.way in (COPY, OPERATOR, REPLICATE)
+        }
+        known = copied | {(HOST_PATHS, folder) for app in self.apps for folder in app.folders}
+        for key, names in self.answers.plan.leave_behind.items() if self.answers else ():
+            known |= {(key, name.rstrip("/")) for name in names}
+        return [data for data in MachineData(self.source).on_machines() if (data.key, data.name) not in known] if self.converts_machines else []
+
+    @cached_property
+    def proposals(self) -> dict[str, Proposal]:
+        drivers = {str(found.get("provisioner")) for found in self.target.all("StorageClass")} if self.target is not None else None
+        return propose_methods(self.assignment, drivers)
+
+    @property
+    def converts_machines(self) -> bool:
+        """Whether the plan creates the Talos cluster from machines of K3s. One machine must stay for K3s, unless everything stops before."""
+        return self.target is None and (len(self.machines) > 1 or self.all_at_once)
+
+    @cached_property
+    def new_networks(self) -> tuple[Choice, Choice]:
+        """For the Pods and the Services of a Talos that the plan creates."""
+        return choose_for_talos(self.source, run_together=not self.all_at_once)
+
+    @cached_property
+    def networks_on_talos(self) -> dict[IPv4Network, IPv4Network | None]:
+        """The two networks of K3s, each with that of Talos. None: it is not known."""
+        of_talos: Sequence[IPv4Network | None] = [None, None]
+        if self.converts_machines:
+            of_talos = [choice.network for choice in self.new_networks]
+        elif self.target is not None and networks_of_nodes(self.target.all("Node")):
+            of_talos = networks_of(self.target)
+        return dict(zip(networks_of(self.source), of_talos, strict=True))
+
+    @cached_property
+    def shared_service_network(self) -> IPv4Network | None:
+        """The Service network, if both clusters have the same."""
+        services = networks_of(self.source).services
+        return services if self.networks_on_talos[services] == services else None
+
+    @cached_property
+    def missing(self) -> list[str]:
+        """Components that run on K3s and not on Talos."""
+        there = components(self.on_talos)
+        useless = ["nfs-subdir-external-provisioner"] if self._nfs_ends_with_k3s else []
+        return [name for name in components(self.source) if name not in (*there, *useless)]
+
+    @cached_property
+    def generated_secrets(self) -> list[str]:
+        """The namespaces in which a Job generates passwords that Talos lacks. A Job can be deleted when it ends, but its account stays."""
+        index, on_talos = self.assignment.index, self.on_talos.cluster
+        generators = (key for key in index.of_kind("Job", "CronJob", "ServiceAccount") if key.name.startswith(PlatformNames.secret_generators))
+        namespaces = {*PlatformNames.global_secrets, *(key.namespace for key in generators)} - {"kube-system"}  # that has the Secrets of K3s itself
+        return sorted({key.namespace for key in secrets_to_seed(index, namespaces) if key not in on_talos})
+
+    def talos_serves(self, group: str) -> bool:
+        """Whether Talos has the custom resources of an API group already."""
+        return any(definition["metadata"]["name"].partition(".")[2] == group for definition in self.on_talos.all("CustomResourceDefinition"))
+
+    def addresses(self, side: str) -> list[str]:
+        """The addresses of the ingress."""
+        services = (self.source if side == "source" else self.on_talos).all("Service")
+        product = self.products[side == "target"].ingress
+        found = (one for one in services if product in one["metadata"]["name"] and value_at(one, "spec.type") == "LoadBalancer")
+        return [str(place["ip"]) for one in found for place in value_at(one, "status.loadBalancer.ingress") or [] if place.get("ip")]
+
+
+def work_for_the_owner(home: Home) -> Iterator[str]:
+    """What this home needs on Talos, and no plan provides."""
+    if with_ceph := sorted(MachineData(home.source).ceph_machines()):
+        yield f"Ceph runs inside K3s, on {listed(with_ceph)}. `migrate` copies its volumes, but a Ceph on Talos stays your work."
+    if on_vpn := sorted(machine.name for machine in home.machines if machine.is_on_vpn):
+        yield f"K3s reaches {listed(on_vpn)} through a VPN. A VPN on Talos stays your work: each node needs a `config` of your own."
+    for machine in home.converted:
+        if (link := machine.facts.hardware.link_with(machine.address)) and link.kind == WIFI:
+            yield f"Talos has no Wi-Fi. Connect {machine.name} by cable, and move {machine.address} to that card."
+
+
+def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
+    """True sentences about the data of this home that its owner may not know, the most important first."""
+    claims = [(app.name, claim) for app in home.apps for claim in app.claims]
+    if unsaved := sorted(app.name for app in home.apps if app.claims_without_backup):
+        jobs = sorted(set[str]().union(*(claim.failing_jobs for app, claim in claims if app in unsaved and not claim.backed_up)))
+        failing = f" {listed(jobs)} {'fail' if jobs[1:] else 'fails'}." if jobs else ""
+        yield f"No backup was found for the data of {listed(unsaved)}.{failing} VolSync, Longhorn and Velero were checked."
+    # A `hostPath` may name no node.
+    if on_disks := [(app, claim.node) for app, claim in claims if claim.node or claim.storage == LOCAL_PATH]:
+        apps, nodes = sorted({app for app, _ in on_disks}), sorted({node or "one machine" for _, node in on_disks})
+        yield f"The data of {listed(apps)} is only on the {'disks' if nodes[1:] else 'disk'} of {listed(nodes)}. A volume is lost if its disk fails."
+    if deleted := sorted({app for app, claim in claims if claim.deletes}):
+        yield f"The data of {listed(deleted)} is deleted when its volume claim is deleted (reclaim policy Delete)."
+    yield from left_out(home, copied)
+
+
+def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
+    """What the plan does not contain although it is needed, or although K3s may have it. `copied`: the settings that tasks copy."""
+    yield from _stopped_dhcp_servers(home)
+    yield from _other_networks(home)
+    for old, new in home.order.node_names.items() if home.converts_machines else ():
+        yield f"Apps that select {old} by name run on {new[0]} afterwards (`node-names`), because {old} can get Talos only after they have moved."
+    if soaks := home.order.soaks_with_two_control_planes:
+        yield f"The apps need room on a second machine, so {TWO_CONTROL_PLANES.format(duration(soaks * SOAK))}."
+    if lost := sorted({data.what for data in home.data_without_app}):
+        yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {', '.join(lost)}."
+    unaccounted, named = home.assignment.unaccounted(), {data.name for data in home.data_without_app}
+    if claims := sorted({f"{key.namespace}/{key.name}" for key in unaccounted if key.kind == CLAIM} - named):
+        yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {', '.join(claims)}."
+    if pods := [describe(key) for key in unaccounted if key.kind == "Pod"]:
+        yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {', '.join(pods)}."
+    if routes := [describe(key) for key in unaccounted if key.kind not in (CLAIM, "Pod")]:
+        yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {', '.join(routes)}."
+    copied = {*copied, *secrets_to_seed(home.assignment.index, home.generated_secrets)}
+    others = (key for key in home.assignment.keys("unassigned") if key not in home.assignment.index.owners and key.kind != "PersistentVolume")
+    if names := [describe(key) for key in others if not home.assignment.is_essential(key) and key not in copied]:
+        yield f"No app uses these objects, so they do not move unless `select` of an app names them: {', '.join(names)}."
+    if home.source.unread:
+        unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
+        yield f"The plan is made without the objects of these kinds, which could not be listed: {', '.join(unread)}."
+
+
+def _other_networks(home: Home) -> Iterator[str]:
+    for choice in home.new_networks if home.converts_machines else ():
+        if choice.why_other:
+            yield f"Talos gets the network {choice.network}, because {choice.why_other}. `migrate preflight` names the settings that need it."
+
+
+def _stopped_dhcp_servers(home: Home) -> Iterator[str]:
+    """The warnings about them. An app waits only if no other order works. A VM gets its address from Proxmox."""
+    apps = home.assignment.apps
+    stopped: set[str] = set()
+    for machine in (machine for machine in home.converted if not machine.vm):
+        stopped.update(apps if home.all_at_once else home.order.waiting.get(machine.name, ()))
+    for name, app in apps.items():
+        if name in stopped and any(map(serves_dhcp, home.assignment.programs_of(*app.workloads))):
+            yield f"{name} serves DHCP, and is down when a machine first starts Talos and needs an address. Let your router serve DHCP meanwhile."
+
+
+def describe(key: ObjectKey) -> str:
+    """An object as `leave-behind` names it."""
+    return "/".join(filter(None, key))
+
+
+def summary(home: Home) -> dict[str, Any]:
+    """What is compared when `migrate init` runs again."""
+    return {
+        "apps": {
+            app.name: {
+                "volumes": {f"{one.namespace}/{one.name}": f"{one.size} on {one.storage}" for one in app.claims},
+                "hosts": sorted(app.hosts),
+                "workloads": sorted(f"{one.kind} {one.name}" for one in app.workloads),
+                "folders": list(app.folders),
+            }
+            for app in home.apps
+        },
+        "machines": sorted(machine.name for machine in home.machines),
+    }
+
+
+def changes(before: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
+    """What differs between two summaries, one sentence for each difference."""
+    yield from _lists("machine", before["machines"], now["machines"])
+    yield from _lists("app", before["apps"], now["apps"])
+    for name in sorted(before["apps"].keys() & now["apps"].keys()):
+        old, new = before["apps"][name], now["apps"][name]
+        yield from (
+            f"{name}: {one}"
+            for part in ("host", "workload", "volume", "folder")
+            for one in _lists(part, old.get(f"{part}s", new[f"{part}s"]), new[f"{part}s"])
+        )
+        for volume in sorted(old["volumes"].keys() & new["volumes"].keys()):
+            if old["volumes"][volume] != new["volumes"][volume]:
+                yield f"{name}: volume {volume} was {old['volumes'][volume]}, and is {new['volumes'][volume]}"
+
+
+def _lists(what: str, before: Sequence[str] | Mapping[str, Any], now: Sequence[str] | Mapping[str, Any]) -> Iterator[str]:
+    yield from (f"new {what} {name}" for name in sorted(set(now) - set(before)))
+    yield from (f"{what} {name} is gone" for name in sorted(set(before) - set(now)))
+
+
+# ---- addresses for Services on Talos ----
+
+
+def gives_addresses(contents: Contents) -> bool:
+    """Whether Services of the type LoadBalancer get an address."""
+    return any(True for _ in _used(contents))
+
+
+def _used(contents: Contents) -> Iterator[Range]:
+    """The addresses of Services, and the ranges from which MetalLB and Cilium take them."""
+    for service in contents.all("Service"):
+        yield from address_range(published_addresses(service))
+    for pool in contents.all(*(product.pool_kind for product in LOAD_BALANCERS)):
+        yield from ranges_of(pool)

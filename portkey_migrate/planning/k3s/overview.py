@@ -1,0 +1,81 @@
+"""What `migrate inventory` says about K3s: its apps, objects, volumes and hosts. It has names only, and no content of any object."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.kind_names import group_and_kind
+from portkey_migrate.data.discovery import list_mounts
+from portkey_migrate.inspection.assignment.assignment import Assignment, Place
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS, rules_of
+
+
+def overview(
+    assignment: Assignment,
+    plan: Plan,
+    blockers: Mapping[str, Sequence[tuple[str, str]]],
+    undecided: Sequence[str] = (),
+    copied: Collection[ObjectKey] = (),
+) -> dict[str, Any]:
+    """The content of the document.
+
+    `blockers`: for each app, the id and the message of each check that blocks it. `undecided`: the paths of the plan's open decisions.
+    `copied`: the objects that its tasks copy.
+    """
+    open_keys = {name: [path.removeprefix(f"apps.{name}.") for path in undecided if path.startswith(f"apps.{name}.")] for name in plan.apps}
+    # A stand-in for an open decision can be what a check refuses.
+    blockers = {name: found for name, found in blockers.items() if not open_keys[name]}
+    apps = [
+        {
+            "name": name,
+            "method": plan.apps[name].method,
+            "namespaces": list(app.namespaces) or sorted({key.namespace for key in app.named}),
+            "deployedBy": [str(key) for key in app.deployed_by],
+            "blockedBy": [{"check": check, "message": message} for check, message in blockers.get(name, ())],
+            "undecided": open_keys[name],
+        }
+        for name, app in assignment.apps.items()
+    ]
+    return {
+        "apps": apps,
+        "objects": [_object(key, place, assignment) for key, place in _places(assignment, copied).items()],
+        "volumes": [mount.data() for mount in list_mounts(assignment, plan)],
+        "hosts": _hosts(assignment),
+        "unread": dict(assignment.unread),
+        "undecided": list(undecided),
+    }
+
+
+def _places(assignment: Assignment, copied: Collection[ObjectKey]) -> dict[ObjectKey, Place]:
+    """A setting that nothing uses is shown as platform if a task copies it, because `unassigned` and `left-behind` say that it stays."""
+    settings = (
+        key for key in (*assignment.keys("unassigned"), *assignment.keys("left-behind")) if key in copied and not assignment.is_essential(key)
+    )
+    return {**assignment.places, **dict.fromkeys(settings, Place("platform"))}
+
+
+def _object(key: ObjectKey, place: Place, assignment: Assignment) -> dict[str, Any]:
+    (group, kind), index = group_and_kind(key.kind), assignment.index
+    role = "workload" if key in index.workloads else "route" if key.kind in ROUTE_KINDS else "claim"
+    details = {
+        "role": role if assignment.is_essential(key) else "",
+        "product": place.reason,
+        "owner": str(index.owners.get(key, "")),
+    }
+    described = {"group": group, "kind": kind, "namespace": key.namespace, "name": key.name, "assignment": place.assignment, "apps": list(place.apps)}
+    return described | {name: value for name, value in details.items() if value}
+
+
+def _hosts(assignment: Assignment) -> list[dict[str, Any]]:
+    """Each path of each route. A route that several apps share leads to some of them on each path."""
+    hosts = []
+    for key in assignment.index.of_kind(*ROUTE_KINDS):
+        apps = assignment.places[key].apps
+        for rule in rules_of(key, assignment.objects):
+            services = (assignment.places.get(backend.service) for backend in rule.backends)
+            served = sorted({app for service in services if service for app in service.apps if app in apps}) or list(apps)
+            hosts.append({"host": rule.host, "path": rule.path, "apps": served, "route": str(key)})
+    return sorted(hosts, key=lambda host: (host["host"], host["path"], host["route"]))

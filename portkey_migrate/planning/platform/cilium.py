@@ -1,0 +1,145 @@
+"""What the Cilium of a new Talos needs in one home: the Gateways of K3s, Services for Pods that forward packets, and ports of the nodes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from portkey_migrate.apps.copies.copying import DEFINITION
+from portkey_migrate.core.cluster.programs import image_name
+from portkey_migrate.core.model import flatten, unflatten, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.versions import numbers
+from portkey_migrate.core.text import listed
+from portkey_migrate.core.yaml_writer import entry
+from portkey_migrate.inspection.assignment.objects import Object, annotations_of
+from portkey_migrate.inspection.network.route_addresses import GATEWAY, GATEWAY_CLASS, is_served_by_cilium
+from portkey_migrate.inspection.network.routes import GATEWAY_API
+from portkey_migrate.inspection.objects.object_rules import cleaned
+from portkey_migrate.inspection.workloads.essential_programs import VPN
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.networks import cilium_settings
+from portkey_migrate.planning.platform.addresses import kept, serves_at_nodes
+from portkey_migrate.systems.cilium import USUAL_NODE_PORTS
+from portkey_migrate.systems.helm import address_requests, texts_in
+from portkey_migrate.traffic.addresses.closed_ports import ports_of_nodes, value_that_opens
+from portkey_migrate.traffic.addresses.pools import addresses_of_machines
+
+GATEWAYS_FILE = "talos/gateways.yaml"
+CLASS_SETTINGS = "CiliumGatewayClassConfig.cilium.io"
+#: What the proposed Cilium needs (facts/cilium#gateways).
+GATEWAY_API_VERSION = "v1.6.3"
+_REQUIRED = ("backendtlspolicies", "gatewayclasses", "gateways", "grpcroutes", "httproutes", "referencegrants", "tlsroutes")
+_OPTIONAL = ("listenersets", "tcproutes", "udproutes")
+_PUBLISHED = f"https://raw.githubusercontent.com/kubernetes-sigs/gateway-api/{GATEWAY_API_VERSION}/config/crd"
+#: The keys of `cilium-config` that decide how a Gateway treats its clients, each with its value below `gatewayAPI`.
+_GATEWAY_VALUES = {
+    "enable-gateway-api-alpn": "enableAlpn",
+    "enable-gateway-api-app-protocol": "enableAppProtocol",
+    "enable-gateway-api-proxy-protocol": "enableProxyProtocol",
+    "gateway-api-service-externaltrafficpolicy": "externalTrafficPolicy",
+    "gateway-api-use-remote-address": "useRemoteAddress",
+    "gateway-api-xff-num-trusted-hops": "xffNumTrustedHops",
+}
+_FOR_FORWARDERS = "bpf-lb-sock-hostns-only"
+_FORWARDS = re.compile(f"{VPN}|istio/|linkerd/|kubevirt/")
+
+
+def _typed(text: str) -> bool | int | str:
+    if text in ("true", "false"):
+        return text == "true"
+    return int(text) if text.isdigit() else text
+
+
+def values_of_the_home(home: Home) -> str:
+    """The lines that talos/cilium.yaml has beyond those of each home."""
+    settings = cilium_settings(home.source)
+    lines = []
+    if gateways(home):
+        lines += ["gatewayAPI: # as on K3s", "  enabled: true", '  gatewayClass: { create: "false" } # a task copies the classes of K3s']
+        lines += [f"  {entry(name, _typed(settings[key]))}" for key, name in _GATEWAY_VALUES.items() if settings.get(key)]
+    if _forwarders(home) or settings.get(_FOR_FORWARDERS) == "true":
+        lines.append("socketLB: { hostNamespaceOnly: true } # else what a Pod forwards, as that of a VPN does, reaches no Service")
+    ports = ports_of_nodes(home.assignment, addresses_of_machines(home.assignment), serves_at_nodes=serves_at_nodes(home))
+    if closed := [str(number) for number in sorted({port.number for port in ports}) if number in USUAL_NODE_PORTS]:
+        lines.append(f"{value_that_opens(ports, home.assignment)} # else Cilium keeps port {listed(closed)} of the nodes closed")
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _forwarders(home: Home) -> list[str]:
+    """The workloads whose Pods, or the Pods that they create, send on the packets of others (facts/cilium#packets-that-a-pod-forwards)."""
+    found = []
+    for key in home.assignment.index.workloads:
+        images = [image_name(program.image) for program in home.assignment.programs_of(key) if not program.pods.get("hostNetwork")]
+        if any(map(_FORWARDS.search, images)):
+            found.append(f"{key.namespace}/{key.name}")
+    return found
+
+
+def doubts(home: Home) -> Iterator[str]:
+    on_talos = cilium_settings(home.on_talos)
+    if on_talos.get("kube-proxy-replacement") == "true" and on_talos.get(_FOR_FORWARDERS) != "true" and (names := _forwarders(home)):
+        yield f"On Talos, packets that {listed(names)} forwards reach no Service, until Cilium has the value `socketLB.hostNamespaceOnly: true`."
+    if gateways(home) and cilium_settings(home.source).get("gateway-api-hostnetwork-enabled") == "true":
+        yield "The Gateways listen on the network of the nodes of K3s. On Talos each gets a Service of type LoadBalancer instead."
+    if names := [f"{key.namespace}/{key.name}" for key in with_new_addresses(home)]:
+        yield f"Gateway {listed(names)} asks for an address of K3s. Talos gets it without that request, from {GATEWAYS_FILE}."
+
+
+# ---- Gateways ----
+
+
+def gateways(home: Home) -> list[ObjectKey]:
+    """The Gateways that Cilium serves on K3s, if the plan installs Cilium."""
+    keys = home.assignment.index.of_kind(GATEWAY) if home.converts_machines else ()
+    return [key for key in keys if is_served_by_cilium(key, home.assignment.objects)]
+
+
+def will_serve(key: ObjectKey, home: Home) -> bool:
+    """Whether the Cilium of the plan is the controller of a Gateway or a class, or reads a setting of these."""
+    if key.kind in (GATEWAY, GATEWAY_CLASS) and not is_served_by_cilium(key, home.assignment.objects):
+        return False
+    return (key.kind == CLASS_SETTINGS or key.kind.endswith(GATEWAY_API)) and bool(gateways(home))
+
+
+def published_definitions(home: Home) -> dict[str, str]:
+    """The address of each definition by its name, if those of K3s do not suffice for the Cilium of the plan."""
+    keys = {name: ObjectKey(DEFINITION, "", f"{name}.{GATEWAY_API}") for name in (*_REQUIRED, *_OPTIONAL)}
+    on_k3s = {name: annotations_of(home.assignment.objects[key]) for name, key in keys.items() if key in home.assignment.objects}
+    versions = (numbers(on_k3s.get(name, {}).get(f"{GATEWAY_API}/bundle-version", "")) for name in _REQUIRED)
+    if not gateways(home) or all(version[:2] >= numbers(GATEWAY_API_VERSION)[:2] for version in versions):
+        return {}
+    found = {}
+    for name in dict.fromkeys((*_REQUIRED, *on_k3s)):
+        # Only the experimental channel still serves the versions and fields that its objects have on K3s.
+        is_experimental = on_k3s.get(name, {}).get(f"{GATEWAY_API}/channel") == "experimental"
+        found[keys[name].name] = f"{_PUBLISHED}/{'experimental' if is_experimental else 'standard'}/{GATEWAY_API}_{name}.yaml"
+    return found
+
+
+def _requests(gateway: Object) -> dict[str, Any]:
+    """The fields with which a Gateway asks for an address, as paths with their texts."""
+    content = {"spec": gateway["spec"]}
+    found = {path: flatten(content)[path] for path in address_requests(content)}
+    if addresses := value_at(gateway, "spec.addresses"):
+        found["spec.addresses"] = [address.get("value", "") for address in addresses]
+    return found
+
+
+def with_new_addresses(home: Home) -> list[ObjectKey]:
+    """The Gateways that ask for an address which no pool of Talos has. A copy would get none."""
+    asking = {key: requests for key in gateways(home) if (requests := _requests(home.assignment.objects[key]))}
+    return [key for key, requests in asking.items() if serves_at_nodes(home) or not kept(home).issuperset(texts_in(requests))]
+
+
+def gateway_documents(home: Home) -> list[dict[str, Any]]:
+    """The content of `GATEWAYS_FILE`."""
+    keys = with_new_addresses(home)
+    namespaces = sorted({key.namespace for key in keys})
+    documents: list[dict[str, Any]] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in namespaces]
+    for key in keys:
+        gateway = home.assignment.objects[key]
+        head = {"apiVersion": f"{GATEWAY_API}/v1", "kind": "Gateway", "metadata.name": key.name, "metadata.namespace": key.namespace}
+        documents.append(unflatten(head | {path: value for path, value in cleaned(key.kind, gateway).items() if path not in _requests(gateway)}))
+    return documents

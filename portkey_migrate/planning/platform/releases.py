@@ -1,0 +1,218 @@
+"""The charts that a plan installs on Talos, each with the name, namespace, version and values that it has on K3s."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import reduce
+from typing import Any
+
+from portkey_migrate.apps.platform.carried import stored_release
+from portkey_migrate.core.cluster.workloads import OWNERS
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS
+from portkey_migrate.inspection.assignment.objects import Object, annotations_of, labels_of
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.products import COMPONENTS, ROOK_CLUSTER, Component, component_of
+from portkey_migrate.planning.platform.running_versions import chart_for, running_version
+from portkey_migrate.systems.helm import RELEASE, merged
+from portkey_migrate.systems.kube.helm_values import ChartValues, chart_source
+
+#: Products whose other charts would act outside the cluster, or start the apps: flux-operator, argocd-image-updater.
+GITOPS = ("argocd", "flux-system")
+#: What helm-secrets has before the path of an encrypted file: `secrets://`, or a scheme with the place of the key.
+_OF_HELM_SECRETS = re.compile(r"^secrets(\+[\w-]+://[^?]*\?|://)")
+_PUBLIC_ADDRESS = re.compile(r"(https?|oci)://[^@?]+")
+
+
+@dataclass(frozen=True)
+class Release:
+    """One installation of a component."""
+
+    component: Component
+    name: str
+    namespace: str
+    chart: str
+    repository: str
+    version: str  # K3s names its build of a chart `34.2.1+up34.2.0`, and Flux can add a digest after `+`
+    workloads: Sequence[ObjectKey] = ()  # on K3s
+    deployer: ObjectKey | None = None  # the Helm release or the Application that has its objects on K3s
+    origin: ObjectKey | None = None  # where K3s has its values
+    folder: str = ""  # of the Git checkout, with a chart that depends on this one
+    files: Sequence[str] = ()  # of the Git checkout, with values
+    values: Mapping[str, Any] = field(default_factory=dict, repr=False)  # they can be secret
+    ingress_class: Object | None = None  # which a controller without values has on K3s
+    running: str = ""  # the version of its program on K3s; "": unknown
+    program: str = ""  # the version of its program on Talos; "": Talos gets the chart that K3s has
+    stopped: Sequence[ObjectKey] = ()  # its workloads that move later, as an app
+
+    @property
+    def is_built_by_k3s(self) -> bool:
+        return "+up" in self.version
+
+    @property
+    def published_version(self) -> str:
+        return self.version.partition("+up")[2] or self.version.partition("+")[0]
+
+    @property
+    def has_usual_chart(self) -> bool:
+        return self.chart == (self.component.chart or self.component.name)
+
+
+def releases_of(component: Component, home: Home) -> list[Release]:
+    """The releases of a component on K3s. If none of them can be installed again, the chart of `COMPONENTS` with its defaults."""
+    running = (key for key in home.assignment.platform if key.kind in OWNERS and component_of(home.assignment.objects[key]) == component.name)
+    groups = grouped((deployer_of(key, home), key) for key in running)
+    found = [release for deployer, workloads in groups.items() if deployer for release in as_on_k3s(component, deployer, workloads, home)]
+    found = [release for release in found if release.has_usual_chart or component.name not in GITOPS]
+    found = [release for release in found if not _changes_ceph(release.deployer, home)]
+    rest = [key for workloads in groups.values() for key in workloads if not any(key in release.workloads for release in found)]
+    if component.name == "ingress-nginx" and component.name not in home.charts:
+        found = [*_for_each_class(component, rest, home), *found]
+    if (component.repository or component.manifests) and (rest or not found) and not any(release.has_usual_chart for release in found):
+        found.append(_usual(component, rest, home))
+    return sorted(found, key=lambda release: not release.has_usual_chart)  # such as cert-manager before its DNS webhook
+
+
+def deployer_of(key: ObjectKey, home: Home) -> ObjectKey | None:
+    """The Helm release or the Application that has an object. A release that Argo CD has taken over no longer tells what runs."""
+    release, source = home.assignment.deployers.release_of(key), home.assignment.deployers.source_of(key)
+    if source is None or source.kind != "Application":
+        return release
+    is_taken_over = release is not None and release.kind == RELEASE and _has_readable_chart(chart_source(home.assignment.objects[source]), home)
+    return source if release is None or is_taken_over else release
+
+
+def _has_readable_chart(source: Object, home: Home) -> bool:
+    """Whether the source of an Application has a public chart or one of the checkout, and the checkout has its files of values."""
+    has_chart = _PUBLIC_ADDRESS.fullmatch(_address_of(source)) if source.get("chart") else home.values_in_git(f"{_folder_of(source)}/Chart.yaml")
+    return bool(has_chart) and all(home.values_in_git(path) is not None for path in _files_of(source))
+
+
+def _address_of(source: Object) -> str:
+    address = str(source.get("repoURL", ""))
+    return address if "://" in address else f"oci://{address}"
+
+
+def _folder_of(source: Object) -> str:
+    return posixpath.normpath(source.get("path") or ".")
+
+
+def _files_of(source: Object) -> list[str]:
+    """The paths in the checkout of its files of values."""
+    named = [_OF_HELM_SECRETS.sub("", name) for name in value_at(source, "helm.valueFiles") or ()]
+    return [posixpath.normpath(name.partition("/")[2] if name.startswith(("$", "/")) else f"{_folder_of(source)}/{name}") for name in named]
+
+
+def whole_release(component: Component, workloads: Sequence[ObjectKey], home: Home, beside: Collection[ObjectKey] = ()) -> Release | None:
+    """The one release of these workloads. None: it is not found, or it would also start something that is not `beside` them, or change Ceph."""
+    deployer, *others = {deployer_of(key, home) for key in workloads}
+    if deployer is None or others:
+        return None
+    index = home.assignment.index
+    running = [key for key in index.workloads if deployer_of(key, home) == deployer]
+    deploys_more = any(deployer_of(key, home) == deployer for key in index.of_kind(*DEPLOYER_KINDS, "ApplicationSet") if key != deployer)
+    if set(running).difference(workloads, beside) or deploys_more or _changes_ceph(deployer, home):
+        return None
+    # A chart can put a workload into another namespace than its own.
+    namespace = value_at(index.objects.get(deployer), "spec.destination.namespace")
+    namespace = namespace or annotations_of(index.objects[workloads[0]]).get("meta.helm.sh/release-namespace", workloads[0].namespace)
+    return next((replace(release, namespace=namespace) for release in as_on_k3s(component, deployer, running, home)), None)
+
+
+def _changes_ceph(deployer: ObjectKey | None, home: Home) -> bool:
+    return any(deployer_of(key, home) == deployer for key in home.assignment.objects if key.kind.endswith(".ceph.rook.io"))
+
+
+def charts_of(release: Release, home: Home) -> dict[str, str]:
+    """The published charts in a release, each by the prefix of its values."""
+    if not release.folder:
+        return {"": release.chart}
+    dependencies = value_at(home.values_in_git(f"{release.folder}/Chart.yaml"), "dependencies") or ()
+    return {f"{chart.get('alias') or chart.get('name')}.": str(chart.get("name")) for chart in dependencies}
+
+
+def _usual(component: Component, workloads: Sequence[ObjectKey], home: Home) -> Release:
+    """The release of a component that K3s has from manifests, or not at all. What K3s has in kube-system gets a namespace of its own."""
+    chart = component.chart or component.name
+    namespace = next((key.namespace for key in workloads if key.namespace != "kube-system" or chart == "sealed-secrets"), component.name)
+    labelled, folder = _version_in_labels(chart, workloads, home), home.charts.get(chart, "")
+    if folder == home.charts.get(ROOK_CLUSTER.chart) and component in COMPONENTS:  # only `rook.py` may install that folder
+        folder = ""
+    running = running_version(component, (home.assignment.objects[key] for key in workloads))
+    version, program = (labelled, "") if labelled else chart_for(component, running)
+    values = home.values_in_git(f"{folder}/values.yaml") if folder else None
+    release = Release(component, component.name, namespace, chart, component.repository, version, workloads, folder=folder, values=values or {})
+    release = replace(release, running=running, program="" if folder else program)
+    config = ObjectKey("HelmChartConfig", "kube-system", chart)
+    if not folder and config in home.source.cluster and (read := home.values_on_k3s(config)):
+        return replace(release, namespace=config.namespace, origin=config, values=read.values)
+    return release
+
+
+def _for_each_class(component: Component, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
+    """A release for each IngressClass of the controllers whose values are unknown, so that the Ingresses keep their classes."""
+    classes = sorted(home.source.all("IngressClass"), key=lambda found: found["metadata"]["name"] != "nginx")
+    for found in classes:
+        name, argument = found["metadata"]["name"], f"--controller-class={value_at(found, 'spec.controller')}"
+        if own := [key for key in workloads if any(argument in program.words for program in home.assignment.programs_of(key))]:
+            usual = _usual(component, own, home)
+            yield usual if name == "nginx" else replace(usual, name=f"ingress-nginx-{name.removeprefix('nginx-')}", ingress_class=found)
+
+
+def as_on_k3s(component: Component, deployer: ObjectKey, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
+    """The release of these workloads, if its chart and its values can be found."""
+    usual, installer = _usual(component, workloads, home), home.assignment.objects.get(deployer, {})
+    origin = deployer if deployer.kind in (RELEASE, "Application") else stored_release(installer)
+    read = home.values_on_k3s(origin)
+    if read is None and deployer.kind == "HelmRelease":  # Flux may still be installing it
+        chart = value_at(installer, "spec.chart.spec") or {}
+        read = ChartValues(value_at(installer, "spec.values") or {}, chart.get("chart", usual.chart), chart.get("version", usual.version))
+    if read is None:
+        return
+    release = replace(usual, name=origin.name, namespace=workloads[0].namespace, deployer=deployer, origin=origin, values=read.values, program="")
+    repository = _repository(deployer, installer, home)
+    if deployer.kind == "Application":
+        yield from _of_application(release, chart_source(installer), home)
+    elif usual.folder and deployer.kind == RELEASE and read.chart == value_at(home.values_in_git(f"{usual.folder}/Chart.yaml"), "name"):
+        yield replace(release, values=merged(usual.values, read.values))
+    elif repository or (usual.repository and read.chart == usual.chart):
+        yield replace(release, chart=read.chart, repository=repository or usual.repository, version=read.version, folder="")
+
+
+def _of_application(release: Release, source: Object, home: Home) -> Iterator[Release]:
+    if not _has_readable_chart(source, home):
+        return
+    chart = source.get("chart", "")
+    folder = _folder_of(source)
+    files = _files_of(source)
+    layers = [home.values_in_git(path) for path in files]
+    layers.insert(0, {} if chart else home.values_in_git(f"{folder}/values.yaml"))
+    values = reduce(merged, (*filter(None, layers), release.values), dict[str, Any]())
+    release = replace(release, name=value_at(source, "helm.releaseName") or release.name, files=files, values=values, folder=folder)
+    if chart:
+        version = _version_in_labels(chart, release.workloads, home) or source.get("targetRevision", "")
+        release = replace(release, chart=chart, repository=_address_of(source), version=version, folder="")
+    if chart or release.component.repository or release.chart in home.charts or release.component not in COMPONENTS:
+        yield release
+
+
+def _repository(key: ObjectKey, installer: Object, home: Home) -> str:
+    """The repository that a HelmRelease or a HelmChart names. "": there is none, or it needs a login."""
+    reference = value_at(installer, "spec.chart.spec.sourceRef") or value_at(installer, "spec.chartRef") or {}
+    source = home.assignment.index.find(reference.get("kind", ""), reference.get("namespace") or key.namespace, reference.get("name", ""))
+    spec = (home.assignment.objects[source] if source is not None and source.kind != "GitRepository" else installer).get("spec") or {}
+    address = spec.get("url") or spec.get("repo") or ""
+    if reference.get("kind") == "OCIRepository" or str(spec.get("chart")).startswith("oci://"):
+        address = (address or str(spec.get("chart"))).rpartition("/")[0]
+    return address if _PUBLIC_ADDRESS.fullmatch(address) and not spec.get("secretRef") else ""
+
+
+def _version_in_labels(chart: str, workloads: Sequence[ObjectKey], home: Home) -> str:
+    """The version of a chart in the labels of its workloads, which have `_` in place of `+`."""
+    labels = (labels_of(home.assignment.objects[key]).get("helm.sh/chart", "") for key in workloads)
+    return next((found[1].replace("_", "+") for label in labels if (found := re.fullmatch(rf"{re.escape(chart)}-(v?\d.*)", label))), "")

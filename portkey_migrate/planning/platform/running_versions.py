@@ -1,0 +1,77 @@
+"""Reads the versions that a cluster runs, and chooses those of Talos from them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from portkey_migrate.core.cluster.programs import image_name
+from portkey_migrate.core.cluster.workloads import OWNERS
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.talos_settings import KUBERNETES_OF_TALOS, minor
+from portkey_migrate.core.model.versions import OLDER_CHARTS, OLDEST_KUBERNETES_OF_CILIUM, PROPOSED_TALOS, VERSIONS, numbers
+from portkey_migrate.inspection.assignment.objects import Object, labels_of, pod_template
+from portkey_migrate.inspection.assignment.platform_parts import main_image
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.contents import Contents
+from portkey_migrate.planning.k3s.products import COMPONENTS, Component, component_of
+
+
+def kubernetes_for_talos(home: Home) -> tuple[str, str]:
+    """The version of Kubernetes for a new cluster, and the reason."""
+    on_k3s, (oldest, newest) = _kubernetes_of(home.source), KUBERNETES_OF_TALOS[minor(PROPOSED_TALOS)]
+    if minor(on_k3s) > (1, newest):
+        return f"v1.{newest}.0", f"Talos {PROPOSED_TALOS} runs no newer minor version"
+    if minor(on_k3s) < max((1, oldest), OLDEST_KUBERNETES_OF_CILIUM):
+        return VERSIONS["kubernetes"].proposed, f"Talos or Cilium does not support {on_k3s or 'the version'} of K3s"
+    return on_k3s, "as on K3s"
+
+
+def _kubernetes_of(cluster: Contents) -> str:
+    """The newest version of its nodes, without the suffix of K3s; "": it has none."""
+    newest = max((numbers(str(value_at(node, "status.nodeInfo.kubeletVersion"))) for node in cluster.all("Node")), default=())
+    return f"v{'.'.join(map(str, newest))}" if newest else ""
+
+
+def running_version(component: Component, workloads: Iterable[Object]) -> str:
+    """The newest version of a component among these workloads, without a `v`; "": none tells it."""
+    versions = (_version_of(component, workload) for workload in workloads if component_of(workload) == component.name)
+    return max(filter(numbers, versions), key=numbers, default="").removeprefix("v")
+
+
+def _version_of(component: Component, workload: Object) -> str:
+    pods = pod_template(ObjectKey.of(workload), workload)
+    image, label = main_image(pods) if pods else "", str(labels_of(workload).get("app.kubernetes.io/version", ""))
+    if not image_name(image).endswith(component.image or component.name):
+        return ""
+    tag = image.partition("@")[0].rpartition(":")[2]
+    return tag if numbers(tag) and component.name != "flux-system" else label  # the controllers of Flux have numbers of their own
+
+
+def chart_for(component: Component, running: str) -> tuple[str, str]:
+    """The version of the chart that is closest to a running program, and that of the program in this chart."""
+    proposed, _, program = component.versions
+    if program:
+        older = OLDER_CHARTS.get(component.chart, {}).items()
+        return next(((chart, inside) for chart, inside in older if minor(inside) == minor(running)), (proposed, program))
+    program = (running.partition("-")[0] or proposed).removeprefix("v")  # no chart has the suffix of an image
+    return f"v{program}" if proposed.startswith("v") else program, program
+
+
+def downgrades(home: Home) -> Iterator[str]:
+    """Where Talos is behind K3s: in Kubernetes, in Cilium, or in a component that it has already."""
+    on_k3s = _kubernetes_of(home.source)
+    on_talos, reason = kubernetes_for_talos(home) if home.converts_machines else ("", "")
+    if home.target is not None:
+        on_talos, reason = _kubernetes_of(home.target), "`migrate` does not upgrade a cluster"
+    if on_talos and minor(on_talos) < minor(on_k3s):
+        yield f"Kubernetes goes back from {on_k3s} to {on_talos}, because {reason}. Talos can refuse or drop newer fields of your objects."
+    cilium = running_version(Component("cilium"), home.source.all(*OWNERS))
+    if home.converts_machines and numbers(cilium) > numbers(proposed := VERSIONS["cilium"].proposed):
+        yield f"Cilium goes back from {cilium} to {proposed}, for which the files in talos/ are written. You can change it in install-cilium."
+    if home.target is None:
+        return
+    for component in COMPONENTS:
+        on_k3s, on_talos = (running_version(component, cluster.all(*OWNERS)) for cluster in (home.source, home.target))
+        if on_talos and numbers(on_talos) < numbers(on_k3s):
+            yield f"{component.name} goes back from {on_k3s} to {on_talos}, which Talos has already. Upgrade it there before the apps move."

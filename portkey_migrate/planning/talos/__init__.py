@@ -1,0 +1,1 @@
+"""The settings, patches and extensions of each machine that gets Talos."""

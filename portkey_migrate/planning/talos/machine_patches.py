@@ -1,0 +1,61 @@
+"""The patches with which `migrate init` gives Talos the VLANs of the machines and the flags of K3s."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from portkey_migrate.core import yaml_writer
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.text import listed
+from portkey_migrate.machines.talos import links, options
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.k3s.machines import Machine
+from portkey_migrate.planning.k3s.networks import networks_of
+from portkey_migrate.systems.talos import flags, vlans
+from portkey_migrate.systems.talos.documents import Document
+
+
+class Patch(NamedTuple):
+    file: str
+    comment: str
+    documents: Sequence[Document]
+
+    @property
+    def text(self) -> str:
+        return f"# {self.comment}\n" + "---\n".join(map(yaml_writer.document, self.documents))
+
+
+def patches_of(home: Home, machine: Machine) -> list[Patch]:
+    name = machine.name
+    of_cluster = flags.of_control_plane(home.source.all("Node")) if name in home.order.control_planes else []
+    of_kubelet = flags.of_kubelet(home.source.cluster[ObjectKey("Node", "", name)])
+    of_vlans = vlans.patch(machine.facts.hardware, machine.address, str(networks_of(home.source).pods))
+    patches = [
+        Patch("talos/control-plane-flags.yaml", "The flags of K3s' servers that are safe on Talos.", flags.patch(of_cluster)),
+        Patch(f"talos/kubelet-{name}.yaml", f"The flags of the kubelet on {name} that are safe on Talos.", flags.patch(of_kubelet)),
+        Patch(f"talos/vlans-{name}.yaml", f"The VLANs of {name}, as on K3s. net0 is the card with the node's address.", [*of_vlans]),
+    ]
+    return [patch for patch in patches if patch.documents]
+
+
+def files(home: Home) -> dict[str, str]:
+    texts: dict[str, str] = {}
+    for machine in home.converted:
+        texts |= {patch.file: patch.text for patch in patches_of(home, machine)}
+    return texts
+
+
+def doubts(home: Home) -> Iterator[str]:
+    """What no patch has. For machines that are converted, a check names the flags."""
+    nodes = home.source.all("Node")
+    if not home.converts_machines:
+        found = flags.of_control_plane(nodes)
+        for node in nodes:
+            found += flags.of_kubelet(node)
+        if found:
+            yield f"K3s runs with {options.described(found)}. Give your Talos those that you need: docs/reference/machines.md#flags-of-k3s."
+    unwritten = ((links.unwritable(one.facts.hardware, one.address), one.name) for one in home.converted if not one.is_on_vpn)
+    for what, names in grouped((links.named(found), name) for found, name in unwritten if found).items():
+        yield f"No patch was written for {what} of {listed(names)}. `migrate preflight` prints what to do."

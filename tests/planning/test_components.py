@@ -1,0 +1,251 @@
+"""The plan installs Rook and the monitoring, seeds generated Secrets, lets the operator decide on other components, and names the commits."""
+
+from dataclasses import replace
+from functools import partial
+
+import pytest
+
+from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
+from portkey_migrate.commands.session import init
+from portkey_migrate.core.errors import PlanInvalid
+from portkey_migrate.core.model import Ref
+from portkey_migrate.inspection.platform.shared_deployers import waiting_for
+from portkey_migrate.moves.checks.prerequisites import CHECKS_NEEDING_A_COMMIT
+from portkey_migrate.planning.files.commits import needed_commits
+from portkey_migrate.systems import helm
+from portkey_migrate.systems.kube.helm_values import ChartValues
+from tests.planning.test_platform import from_flux, home_with, installation
+from tests.support.homes import answer, context_of, load, write
+from tests.support.manifests import manifest, of_release, workload
+
+NO_POOLS = {"cephBlockPools": [], "cephECBlockPools": [], "cephFileSystems": [], "cephObjectStores": []}
+CLUSTERS = "cephclusters.ceph.rook.io"
+EXTERNAL = {"external": {"enable": True}}
+ROOK_CHARTS = [{"name": "rook-ceph", "version": "1.19.1"}, {"name": "rook-ceph-cluster", "alias": "cluster"}]
+
+
+def plan_of(home, folder, choice="carry"):
+    settings = write(home, folder) / "phases/migration.yaml"
+    settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", choice))
+    answer(folder)
+    return load(folder)
+
+
+def application(name, *objects, **metadata):
+    """An Application with its chart in the folder of its name, and what it deploys."""
+    resources = [{"group": found["apiVersion"].rpartition("/")[0], "kind": found["kind"], **found["metadata"]} for found in objects]
+    spec = {"source": {"path": name}, "syncPolicy": {"automated": {}}}
+    return [manifest(f"Application/argocd/{name}", spec, status={"resources": resources}, **metadata), *objects]
+
+
+def installed(plan):
+    return {found.release for task in plan.tasks.values() for found in helm.installations(task.commands.run)}
+
+
+# ---- Rook ----
+
+
+def rook_in_git(*objects, cluster=EXTERNAL, charts=ROOK_CHARTS, values=None, target=None):
+    deployed = application(
+        "rook",
+        workload("Deployment/ceph/rook-ceph-operator", image="rook/ceph:v1.19.0"),
+        manifest("CephCluster.ceph.rook.io/ceph/nas", cluster),
+        manifest("CephBlockPool.ceph.rook.io/ceph/blocks"),
+        manifest("StorageClass//blocks", provisioner="ceph.rbd.csi.ceph.com", parameters={"clusterID": "ceph"}),
+        manifest("StorageClass//buckets", provisioner="ceph.ceph.rook.io/bucket"),
+        *objects,
+    )
+    git = {"rook/Chart.yaml": {"dependencies": charts}, "rook/values.yaml": values or {}}
+    return home_with([*deployed, manifest("Secret/ceph/rook-csi-rbd-node")], {"rook": ChartValues({})}, target, git)
+
+
+def test_rook_gets_its_access_and_its_classes_but_no_pools(tmp_path):
+    definition = manifest(f"CustomResourceDefinition//{CLUSTERS}")
+    plan = plan_of(rook_in_git(definition, values={"cluster": {"cephFileSystems": [], "cephObjectZones": [{"name": "a"}]}}), tmp_path)
+    expected = NO_POOLS | {"cephObjectZones": [], "cephClusterSpec.external.enable": True}
+    assert installation(plan, "rook").overrides == {f"cluster.{path}": value for path, value in expected.items()}
+    assert "cephcluster/nas" in plan.tasks["install-rook"].commands.done
+    assert [*plan.tasks].index("seed-ceph-access") < [*plan.tasks].index("install-rook")
+    assert {key.name for key in carried_settings(plan.tasks.values())} == {"blocks", CLUSTERS, "rook-csi-rbd-node"}
+
+
+@pytest.mark.parametrize(("is_default", "asks"), [("true", False), ("false", True)])
+def test_plan_asks_about_ceph_only_if_a_default_class_is_missing(tmp_path, is_default, asks):
+    """`init` reads the VolumeSnapshotClass without its driver."""
+    driver, default = "ceph.rbd.csi.ceph.com", "kubernetes.io/is-default-class"
+    home = rook_in_git(
+        manifest("StorageClass//usual", provisioner=driver, annotations={f"storageclass.{default}": "true"}),
+        manifest("VolumeSnapshotClass.snapshot.storage.k8s.io//usual", annotations={f"snapshot.storage.{default}": is_default}),
+        workload("Deployment/diary/diary", claims=["pages"]),
+        manifest(
+            "PersistentVolumeClaim/diary/pages", {"volumeName": "pages", "resources": {"requests": {"storage": "1Gi"}}}, status={"phase": "Bound"}
+        ),
+        manifest("PersistentVolume//pages", {"csi": {"driver": driver, "volumeAttributes": {"clusterID": "ceph", "pool": "a", "imageName": "b"}}}),
+    )
+    plan = plan_of(home, tmp_path)
+    assert ("ceph-works-on-talos" in plan.tasks, "storage-carries-a-write" in plan.tasks) == (asks, True)
+
+
+def test_flux_takes_rook_over_without_the_default_pools_of_its_chart(tmp_path):
+    objects = [*from_flux("rook-ceph-operator", "rook/ceph"), *from_flux("nas", "ceph/ceph"), manifest("Secret/edge/rook-csi-rbd-node")]
+    objects.append(manifest("CephCluster.ceph.rook.io/edge/nas", EXTERNAL, **of_release("edge", "nas")))
+    objects.append(manifest("StorageClass//blocks", provisioner="edge.rbd.csi.ceph.com", **of_release("edge", "nas")))
+    values = {"rook-ceph-operator": ChartValues({}, "rook-ceph", "v1.19.1"), "nas": ChartValues({}, "rook-ceph-cluster", "v1.19.1")}
+    plan = plan_of(home_with(objects, values), tmp_path)
+    assert [*plan.tasks].index("install-rook") < [*plan.tasks].index("install-nas-in-edge")
+    assert release_overrides(plan.tasks.values(), manifest("HelmRelease/edge/nas")) == NO_POOLS | {"cephClusterSpec": EXTERNAL}
+    assert plan.tasks["copy-what-charts-name"].copies == ("StorageClass//blocks",)
+
+
+@pytest.mark.parametrize(
+    ("home", "reason"),
+    [
+        (rook_in_git(charts=[*ROOK_CHARTS, {"name": "raw"}]), "the chart raw"),
+        (rook_in_git(workload("Deployment/ceph/nfs", image="nfsplugin"), charts=[*ROOK_CHARTS, {"name": "nfs"}]), "the chart nfs"),
+        (rook_in_git(charts=ROOK_CHARTS[:1]), "no chart rook-ceph-cluster"),
+        (rook_in_git(values={"extra": [{"apiVersion": "ceph.rook.io/v1"}]}), "an object in the values"),
+        (rook_in_git(manifest("CephNFS.ceph.rook.io/ceph/shares")), "CephNFS shares"),
+    ],
+)
+def test_rook_that_could_change_pools_is_not_installed(tmp_path, home, reason):
+    plan = plan_of(home, tmp_path)
+    assert "rook" not in installed(plan)
+    assert f"does not install Rook, because {reason}" in " ".join(plan.doubts)
+
+
+@pytest.mark.parametrize(
+    ("path", "content", "is_installed"),
+    [
+        ("templates/class.yaml", b"provisioner: ceph.ceph.rook.io/bucket", True),
+        ("charts/rook-ceph-v1.19.1.tgz", b"\x1f\x8b", True),
+        ("charts/pools-1.0.0.tgz", b"\x1f\x8b", False),
+        ("templates/more/pool.yaml", b"apiVersion: ceph.rook.io/v1", False),
+        ("templates/setup.yaml", b"kind: Job", False),
+    ],
+)
+def test_files_beside_the_charts_of_rook_are_read(tmp_path, path, content, is_installed):
+    (tmp_path / "rook" / path).parent.mkdir(parents=True)
+    (tmp_path / "rook" / path).write_bytes(content)
+    home = replace(rook_in_git(), files_in_git=partial(init._texts, str(tmp_path)))
+    assert ("rook" in installed(plan_of(home, tmp_path))) == is_installed
+
+
+@pytest.mark.parametrize("home", [rook_in_git(cluster={}), rook_in_git(target=[workload("DaemonSet/a/rbd", image="cephcsi/cephcsi")])])
+def test_rook_is_not_installed_for_a_ceph_in_k3s_or_beside_another_driver(tmp_path, home):
+    plan = plan_of(home, tmp_path)
+    assert ("rook" in installed(plan), plan.tasks["carry-rook"].method) == (False, "ask")
+
+
+# ---- the monitoring, snapshots and generated Secrets ----
+
+
+def test_monitoring_is_installed_with_its_app_stopped_and_other_charts_keep_their_monitors(tmp_path):
+    objects = [*from_flux("stack", "prometheus-operator"), *from_flux("door", "traefik:3"), manifest("Secret/loki/loki")]
+    objects += [manifest("Alertmanager/edge/alerts", **of_release("edge", "stack")), workload("Deployment/edge/ups", **of_release("edge", "stack"))]
+    objects += [manifest("CustomResourceDefinition//servicemonitors.monitoring.coreos.com")]
+    objects += [manifest("ServiceMonitor/edge/door", **of_release("edge", "door"))]
+    values = {"serviceMonitor": {"enabled": True}, "type": "loki"}
+    charts = {"stack": ChartValues(values, "kube-prometheus-stack", "72.9.1"), "door": ChartValues(values, "traefik", "37.1.1")}
+    plan = plan_of(home_with(objects, charts), tmp_path)
+    (name,) = (app.name for app in plan.apps.values() if app.installed)
+    install, scale = plan.tasks[f"install-{name}"].commands.run
+    assert "alertmanager.alertmanagerSpec.replicas=0" in install
+    assert scale[-3:] == ("scale", "--replicas=0", "deployment/ups")
+    assert release_overrides(plan.tasks.values(), manifest("HelmRelease/edge/stack")) is None  # Git must not stop the app again
+    assert {key.kind for key in carried_settings(plan.tasks.values())} == {"CustomResourceDefinition"}
+    assert (installation(plan, "traefik").overrides, plan.carried_components) == ({}, ())
+
+
+def test_driver_comes_after_the_snapshot_controller_and_without_its_own(tmp_path):
+    objects = application("nfs", *(workload(f"Deployment/nfs/{name}", image=name) for name in ("nfsplugin", "snapshot-controller")))
+    git = {"nfs/Chart.yaml": {"name": "nfs"}, "nfs/values.yaml": {"csi-driver-nfs": {"externalSnapshotter": {"enabled": True}}}}
+    plan = plan_of(home_with(objects, {"nfs": ChartValues({})}, git=git), tmp_path)
+    assert [*plan.tasks].index("install-snapshot-controller") < [*plan.tasks].index("install-csi-driver-nfs")
+    assert installation(plan, "csi-driver-nfs").overrides == {"csi-driver-nfs.externalSnapshotter.enabled": False}
+
+
+def test_generated_secrets_are_seeded_before_any_chart(tmp_path):
+    objects = [manifest("ServiceAccount/vault/secret-generator"), manifest("Secret/vault/wiki")]
+    plan = plan_of(home_with(objects), tmp_path / "new")
+    assert plan.source.names.global_secrets == ("vault",)
+    assert [*plan.tasks].index("seed-global-secrets") < [*plan.tasks].index("install-metrics-server")
+    release = manifest("Secret/vault/sh.helm.release.v1.vault.v1", labels={"owner": "helm"})
+    assert "seed-global-secrets" not in plan_of(home_with([*objects, release], target=objects), tmp_path / "seeded").tasks
+
+
+def test_secret_that_a_task_copies_is_not_said_to_stay(tmp_path):
+    home = home_with([manifest("Secret/global-secrets/passwords"), manifest("Secret/old/unused")])
+    plan_of(home, tmp_path)
+    assert "names them: Secret/old/unused." in (tmp_path / "phases/migration.yaml").read_text()
+
+
+# ---- other components ----
+
+
+def velero(*objects):
+    agent = workload("DaemonSet/edge/node-agent", image="velero/velero", pods={"hostPID": True}, **of_release("edge", "velero"))
+    values = {"velero": ChartValues({"existingSecret": "bucket"}, "velero", "1.0.0")}
+    return home_with([*from_flux("velero", "velero/velero"), agent, manifest("Secret/edge/bucket"), *objects], values)
+
+
+@pytest.mark.parametrize(("choice", "tasks"), [("carry", ["allow-host-for-velero", "copy-for-velero", "carry-velero"]), ("leave", [])])
+def test_one_decision_carries_or_leaves_all_of_a_component(tmp_path, choice, tasks):
+    plan = plan_of(velero(), tmp_path, choice)
+    assert [name for name in plan.tasks if "velero" in name] == tasks
+    assert {"velero" in installed(plan), "task/carry-velero" in plan.subjects(), bool(carried_settings(plan.tasks.values()))} == {bool(tasks)}
+
+
+def test_open_decision_is_one_fault(tmp_path):
+    with pytest.raises(PlanInvalid) as invalid:
+        load(write(velero(), tmp_path))
+    (fault,) = (fault for fault in invalid.value.faults if "velero" in fault)
+    assert "one of: carry, leave" in fault
+
+
+@pytest.mark.parametrize(
+    ("keys", "fault"), [("component: velro", "lacks this name"), ("needs: {task/carry-velero: done}", "the plan has no task with this name")]
+)
+def test_task_cannot_name_an_unknown_component_or_need_one_that_is_left(tmp_path, keys, fault):
+    plan_of(velero(), tmp_path, "leave")
+    (tmp_path / "phases/9-more.yaml").write_text(f"goal: More\ndo: [{{task: more, ask: Ready, {keys}}}]\n")
+    with pytest.raises(PlanInvalid) as invalid:
+        load(tmp_path)
+    assert fault in invalid.value.why
+
+
+@pytest.mark.parametrize("name", ["Application/argocd/apps", "CephBlockPool.ceph.rook.io/edge/pool", "Deployment/edge/mailer"])
+def test_chart_that_would_start_an_app_or_make_a_pool_is_not_installed(tmp_path, name):
+    create = partial(workload, claims=["mail"]) if name.startswith("Deployment") else manifest
+    plan = plan_of(velero(create(name, **of_release("edge", "velero")), manifest("PersistentVolumeClaim/edge/mail")), tmp_path)
+    assert ("velero" in installed(plan), plan.tasks["carry-velero"].method) == (False, "ask")
+
+
+@pytest.mark.parametrize(("choice", "waiting"), [("carry", []), ("leave", ["DaemonSet/loki/promtail"])])
+def test_agent_in_the_application_of_an_app_arrives_with_its_commit(tmp_path, choice, waiting):
+    home = home_with(application("loki", workload("Deployment/loki/loki"), workload("DaemonSet/loki/promtail", pods={"hostPID": True})))
+    plan = plan_of(home, tmp_path, choice)
+    assert "carry-promtail" not in plan.tasks
+    assert waiting_for(context_of(home, plan, "loki"), Ref("target", "Application", "argocd", "loki"), "resume-sync:target/loki") == waiting
+
+
+# ---- obstacles and commits ----
+
+
+def test_app_that_cannot_be_stopped_is_named():
+    search = manifest("Search.example.org/shop/search")
+    home = home_with([search, workload("StatefulSet/shop/search", owner=search)])
+    assert "is refused: Search.example.org shop/search is run by an operator" in " ".join(init._warnings(home))
+
+
+def test_one_run_names_all_commits_and_the_first_phase_waits_for_them(tmp_path):
+    generator = manifest("ApplicationSet/argocd/root")
+    data = [workload("Deployment/shop/shop"), manifest("ReplicationSource/shop/shop", {"restic": {"repository": "a"}})]
+    shop, *objects = application("shop", *data, manifest("ReplicationDestination/shop/shop"), owner=generator)
+    home = home_with([generator, manifest("ApplicationSet/argocd/without-apps"), *application("parent", shop), *objects])
+    commits = [warning for warning in init._warnings(home) if warning.startswith("A commit is needed")]
+    expected = ("stopped app: root, without-apps", "Application parent", "3 backups: shop/shop", "old backups: shop")
+    for commit, words in zip(commits, expected, strict=True):
+        assert words in commit
+    ready = {item.subject for row in plan_of(home, tmp_path).phases[0].items for item in row}
+    assert ready >= {"task/argocd-tolerates-a-pause", "task/source-renders-retain"}
+    assert {commit.check for commit in needed_commits(home) if commit.task} == {*CHECKS_NEEDING_A_COMMIT}

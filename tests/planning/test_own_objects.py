@@ -1,0 +1,293 @@
+"""What the owner has added beside the platform is copied, at a turn at which Helm and the API server accept it, or is named with a reason."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.apps.platform.carried import carried_settings
+from portkey_migrate.commands.session import init
+from portkey_migrate.moves.finish.not_copied import left_behind
+from portkey_migrate.planning.home import describe
+from portkey_migrate.systems import helm
+from portkey_migrate.systems.kube.helm_values import ChartValues
+from tests.planning.test_components import application, plan_of, velero
+from tests.planning.test_platform import from_flux, home_with, installation, traefik_with
+from tests.support.manifests import ingress, managed_by, manifest, of_kustomization, of_release, proposed, service, workload
+
+CERTIFICATES = manifest("CustomResourceDefinition//certificates.cert-manager.io")
+FILE = "objectset.rio.cattle.io/owner-name"
+OF_A_CHART = {"helm.sh/chart": "door-1.0.0"}
+APPLY = "kubectl-client-side-apply"
+CERT_MANAGER = workload("Deployment/certs/cert-manager", image="jetstack/cert-manager-controller:v1.18.2")
+
+
+def copied(plan):
+    return set(map(describe, carried_settings(plan.tasks.values())))
+
+
+def chart_of_argo_cd(name, chart, *objects, **options):
+    """An Application with a published chart, and what it deploys."""
+    deployer, *deployed = application(name, *objects)
+    deployer["spec"]["source"] = {"repoURL": "https://charts.example", "chart": chart, "targetRevision": "1.0.0", **options}
+    return [deployer, *deployed]
+
+
+def monitoring(*objects):
+    workloads = [workload("Deployment/monitoring/operator", image="prometheus-operator"), manifest("Alertmanager/monitoring/kps")]
+    return chart_of_argo_cd("kps", "kube-prometheus-stack", *workloads, *objects)
+
+
+def binding(key, *subjects):
+    return manifest(key, roleRef={"kind": "ClusterRole", "name": "view"}, subjects=list(subjects))
+
+
+def test_route_to_a_part_of_the_platform_and_the_service_of_a_tunnel_are_copied(tmp_path):
+    guard = {"traefik.ingress.kubernetes.io/router.middlewares": "edge-login@kubernetescrd"}
+    added = [
+        service("edge", "for-tunnel", selector={"app": "door"}),
+        ingress("edge", "dashboard", "for-tunnel", annotations=guard),
+        manifest("Middleware/edge/login", {"basicAuth": {"secret": "users"}}),
+        manifest("Secret/edge/users"),
+    ]
+    plan = plan_of(traefik_with({}, *added), tmp_path)
+    assert plan.tasks["copy-platform-settings"].copies == (
+        "Secret/edge/users",
+        "Service/edge/for-tunnel",
+        "Middleware/edge/login",
+        "Ingress/edge/dashboard",
+    )
+
+
+def test_rules_dashboards_and_receivers_are_copied_after_their_definitions(tmp_path):
+    receiver = {"receivers": [{"webhookConfigs": [{"urlSecret": {"name": "phone", "key": "url"}}]}]}
+    added = [
+        manifest("ConfigMap/monitoring/house", labels={"grafana_dashboard": "1"}, data={"house.json": "192.168.0.11"}),
+        manifest("PrometheusRule/monitoring/nas"),
+        manifest("ScrapeConfig.monitoring.coreos.com/monitoring/nas", {"staticConfigs": [{"targets": ["192.168.0.11:9100"]}]}),
+        manifest("AlertmanagerConfig.monitoring.coreos.com/monitoring/phone", receiver),
+        manifest("Secret/monitoring/phone"),
+    ]
+    plurals = ("alertmanagerconfigs", "alertmanagers", "prometheusrules", "scrapeconfigs")
+    definitions = [manifest(f"CustomResourceDefinition//{plural}.monitoring.coreos.com") for plural in (*plurals, "probes")]
+    home = home_with([*monitoring(manifest("PrometheusRule/monitoring/of-the-chart")), *added, *definitions], {"kps": ChartValues({})})
+    plan = plan_of(home, tmp_path)
+    assert {name.rpartition("/")[2] for name in plan.tasks["copy-platform-settings"].copies} == {"house", "nas", "phone"}
+    assert len(plan.tasks["copy-platform-settings"].copies) == len(added)
+    assert plan.tasks["copy-definitions"].copies == tuple(f"CustomResourceDefinition//{plural}.monitoring.coreos.com" for plural in plurals)
+    assert plan.not_copied == {}
+
+
+def test_object_of_a_chart_without_labels_is_not_copied_before_that_chart(tmp_path):
+    objects = [CERT_MANAGER, CERTIFICATES, *monitoring(manifest("Certificate/monitoring/hook", {"secretName": "hook"}))]
+    plan = plan_of(home_with(objects, {"kps": ChartValues({})}), tmp_path)
+    assert copied(plan) == set()
+    assert installation(plan, "kps").takes_ownership
+
+
+def test_kinds_of_an_own_chart_are_defined_before_it_and_their_chart_may_own_the_definitions(tmp_path):
+    jobs = manifest("CustomResourceDefinition//recurringjobs.longhorn.io")
+    templates = [manifest("Certificate/longhorn-system/ui"), manifest("RecurringJob.longhorn.io/longhorn-system/nightly"), jobs]
+    longhorn = application("longhorn", workload("Deployment/longhorn-system/ui", image="longhornio/longhorn-ui"), *templates)
+    storage = manifest("StorageClass//longhorn", provisioner="driver.longhorn.io")
+    home = home_with([*longhorn, storage, CERT_MANAGER, CERTIFICATES], {"longhorn": ChartValues({})}, git={"longhorn/Chart.yaml": {"name": "own"}})
+    plan = plan_of(home, tmp_path)
+    assert [*plan.tasks].index("copy-definitions") < [*plan.tasks].index("install-longhorn")
+    assert copied(plan) == {f"CustomResourceDefinition/{found['metadata']['name']}" for found in (CERTIFICATES, jobs)}
+    assert installation(plan, "cert-manager").takes_ownership
+    assert not installation(plan, "metrics-server").takes_ownership
+
+
+@pytest.mark.parametrize(
+    "found",
+    [
+        managed_by("traefik", manifest("ConfigMap/edge/state")),
+        managed_by("k3s", manifest("Secret/kube-system/n1.node-password.k3s")),
+        managed_by("deploy@n1", manifest("ConfigMap/kube-system/local-path-config", annotations={FILE: "local-storage"})),
+        manifest("ConfigMap/edge/of-the-chart", **of_release("edge", "door")),
+        manifest("ConfigMap/edge/of-a-hook", annotations={"helm.sh/hook": "pre-install"}),
+        manifest("Secret/edge/sh.helm.release.v1.door.v1", labels={"owner": "helm", "name": "door"}),
+        manifest("ServiceAccount/kube-system/namespace-controller"),
+        manifest("ClusterRole//system:basic-user"),
+        manifest("ClusterRole//portkey-migrate"),
+        manifest("Lease/kube-system/leader"),
+        manifest("PolicyReport.wgpolicyk8s.io/edge/scan"),
+    ],
+    ids=lambda found: found["metadata"]["name"],
+)
+def test_what_a_chart_a_controller_or_k3s_has_made_is_neither_copied_nor_named(tmp_path, found):
+    plan = plan_of(traefik_with({}, found), tmp_path)
+    assert (copied(plan), plan.not_copied) == (set(), {})
+
+
+@pytest.mark.parametrize(
+    "found",
+    [
+        managed_by("kubectl-client-side-apply", manifest("ConfigMap/edge/pages")),
+        managed_by("deploy@n1", manifest("Secret/edge/login", annotations={FILE: "my-logins"})),
+        manifest("PodDisruptionBudget/edge/one", {"selector": {"matchLabels": {"app": "door"}}}),
+        manifest("NetworkPolicy/edge/only-from-the-tunnel", {"ingress": [{"from": [{"namespaceSelector": {}}]}]}),
+        manifest("PriorityClass//important"),
+        binding("ClusterRoleBinding//family", {"kind": "Group", "name": "oidc:family"}),
+    ],
+    ids=lambda found: found["metadata"]["name"],
+)
+def test_any_other_object_is_copied(tmp_path, found):
+    assert [name.rpartition("/")[2] for name in copied(plan_of(traefik_with({}, found), tmp_path))] == [found["metadata"]["name"]]
+
+
+def test_parts_of_a_product_from_manifests_are_left_to_its_chart(tmp_path):
+    labels = {"app.kubernetes.io/part-of": "argocd"}
+    server = workload("Deployment/argocd/server", image="argoproj/argocd", secrets=["keys"], labels=labels)
+    parts = [manifest("Secret/argocd/keys"), service("argocd", "server"), manifest("NetworkPolicy/argocd/redis", labels=labels)]
+    plan = plan_of(home_with([server, *parts, manifest("ConfigMap/argocd/argocd-cm"), ingress("argocd", "ui", "server")]), tmp_path)
+    assert (copied(plan), plan.not_copied) == ({"Ingress/argocd/ui"}, {})
+
+
+@pytest.mark.parametrize(
+    ("objects", "reason"),
+    [
+        ([manifest("RuntimeClass//gvisor")], "bound to nodes"),
+        ([manifest("StorageClass//zfs", provisioner="zfs.csi.openebs.io")], "lacks their driver"),
+        ([manifest("Secret/edge/office", labels={"argocd.argoproj.io/secret-type": "cluster"})], "deploy to these clusters twice"),
+        ([manifest("DNSEndpoint.externaldns.k8s.io/edge/mail")], "act outside"),
+        ([manifest("Ingress/edge/private", {"ingressClassName": "tailscale"})], "act outside"),
+        ([manifest("Middleware/edge/old", {"forwardAuth": {"address": "http://192.168.0.11:9091"}})], "name an address"),
+        ([manifest("PodDisruptionBudget/kube-system/vip", {"selector": {"matchLabels": {"app": "announcer"}}})], "that Talos does not get"),
+        ([binding("ClusterRoleBinding//old", {"kind": "ServiceAccount", "namespace": "gone", "name": "robot"})], "would get their rights"),
+        ([manifest("NetworkPolicy/edge/deny"), manifest("NetworkPolicy/edge/api", {"egress": [{"to": [{"ipBlock": {}}]}]})], "could refuse"),
+    ],
+    ids=lambda case: case if isinstance(case, str) else "",
+)
+def test_exception_is_named_with_its_reason(tmp_path, objects, reason):
+    home = traefik_with({}, workload("DaemonSet/kube-system/announcer", image="kube-vip"), *objects)
+    plan = plan_of(home, tmp_path)
+    assert (copied(plan), len(plan.not_copied)) == (set(), len(objects))
+    assert all(reason in found for found in plan.not_copied.values())
+    assert any(reason in warning for warning in init._warnings(home))
+
+
+def test_route_stays_if_the_controller_of_talos_would_ignore_its_login(tmp_path):
+    login = {"nginx.ingress.kubernetes.io/auth-secret": "users"}
+    objects = [*from_flux("door", "ingress-nginx/controller"), service("edge", "door"), ingress("edge", "status", "door", annotations=login)]
+    balancer = service("edge", "traefik", type="LoadBalancer") | {"status": {"loadBalancer": {"ingress": [{"ip": "192.168.0.90"}]}}}
+    on_talos = [workload("Deployment/edge/traefik", image="traefik"), balancer]
+    values = {"reloader": ChartValues({}, "reloader", "1")}
+    plan = plan_of(home_with([*objects, *from_flux("reloader", "stakater/reloader")], values, on_talos), tmp_path)
+    assert "Ingress/edge/status" in plan.not_copied
+
+
+@pytest.mark.parametrize(("choice", "expected"), [("carry", {"Secret/edge/bucket", "ConfigMap/edge/plugins"}), ("leave", set())])
+def test_objects_beside_another_component_follow_the_decision(tmp_path, choice, expected):
+    plan = plan_of(velero(manifest("ConfigMap/edge/plugins"), manifest("Schedule.velero.io/edge/nightly")), tmp_path, choice)
+    assert (copied(plan), [*plan.not_copied]) == (expected, ["Schedule.velero.io/edge/nightly"])
+
+
+@pytest.mark.parametrize("name", ["private.yaml", "secrets://private.yaml", "secrets+age-import:///keys/age.txt?private.yaml"])
+def test_encrypted_file_of_values_is_found_and_named(tmp_path, name):
+    door = chart_of_argo_cd("door", "traefik", workload("Deployment/edge/door", image="traefik"), helm={"valueFiles": [name]})
+    git = {"private.yaml": {"token": "ENC[AES256_GCM,data:AAAA]", "sops": {"mac": "ENC[AES256_GCM,data:AAAA]"}}}
+    plan = plan_of(home_with(door, {"door": ChartValues({})}, git=git), tmp_path)
+    assert installation(plan, "traefik").values_of("--values")[0] == "{repo}/private.yaml"
+    assert "private.yaml is encrypted" in " ".join(plan.doubts)
+
+
+def test_plugin_that_the_default_values_of_argo_cd_lack_is_named(tmp_path):
+    deployer, server = application("argocd", workload("Deployment/argocd/server", image="argoproj/argocd"))
+    deployer["spec"]["source"]["plugin"] = {"name": "with-helm"}
+    assert "lacks the plugin with-helm" in " ".join(plan_of(home_with([deployer, server]), tmp_path).doubts)
+
+
+@pytest.mark.parametrize("default", ["local-path", "longhorn"])
+def test_local_path_is_a_default_class_only_as_on_k3s(tmp_path, default):
+    drivers = {"local-path": "rancher.io/local-path", "longhorn": "driver.longhorn.io"}
+    marks = {name: {"storageclass.kubernetes.io/is-default-class": str(name == default).lower()} for name in drivers}
+    classes = [manifest(f"StorageClass//{name}", provisioner=driver, annotations=marks[name]) for name, driver in drivers.items()]
+    home = home_with([*classes, workload("Deployment/kube-system/local-path", image="rancher/local-path-provisioner")])
+    (found,) = helm.installations(plan_of(home, tmp_path).tasks["install-local-path-provisioner"].commands.run)
+    assert ("storageClass.defaultClass" in found.overrides) == (default == "local-path")
+
+
+@pytest.mark.parametrize(("files", "origin"), [([], "Application/argocd/door"), (["elsewhere.yaml"], "release/edge/door")])
+def test_release_that_argo_cd_has_taken_over_gets_the_values_of_its_application(tmp_path, files, origin):
+    traefik = workload("Deployment/edge/door", image="traefik", **of_release("edge", "door"))
+    home = home_with(chart_of_argo_cd("door", "traefik", traefik, helm={"valueFiles": files}), {"door": ChartValues({}, "traefik", "0.9.0")})
+    assert str(installation(plan_of(home, tmp_path), "traefik").origin) == origin
+
+
+def test_service_for_another_computer_comes_with_its_endpoints(tmp_path):
+    labels = {"kubernetes.io/service-name": "nas", "endpointslice.kubernetes.io/managed-by": "endpointslicemirroring-controller.k8s.io"}
+    mirror = manifest("EndpointSlice/edge/nas-x7k2p", labels=labels, endpoints=[{"addresses": ["192.168.0.2"]}], ports=[{"port": 9100}])
+    objects = [manifest("Service/edge/nas", {"ports": [{"port": 9100}]}), mirror]
+    assert copied(plan_of(traefik_with({}, *objects), tmp_path)) == {"Service/edge/nas", "Endpoints/edge/nas"}
+
+
+def test_finish_repeats_what_talos_still_lacks(tmp_path):
+    objects = [manifest(f"RuntimeClass//{name}") for name in ("gvisor", "added-by-hand", "given-up")]
+    earlier = "Left behind, so on Talos they have no effect: Probe/edge/nas"
+    plan = replace(plan_of(traefik_with({}, *objects), tmp_path), leave_behind={"objects": ("RuntimeClass/given-up",)}, doubts=(f"{earlier}.",))
+    context = SimpleNamespace(plan=plan, has_target=True, list=lambda _side, _kind: [objects[1]])
+    assert list(left_behind(context)) == ["Left behind, because they are bound to nodes or disks of K3s: RuntimeClass/gvisor", earlier]
+
+
+def made(manager, found, at="12:00:00"):
+    found = managed_by(manager, found)
+    found["metadata"]["creationTimestamp"] = f"2026-01-01T{at}Z"
+    return found
+
+
+def service_for(namespace, app, **metadata):
+    return manifest(f"Service/{namespace}/{app}-extra", {"selector": {"app": app}, "ports": [{"port": 80}]}, **metadata)
+
+
+@pytest.mark.parametrize(
+    ("manager", "metadata", "is_copied"),
+    [
+        ("kubectl-expose", {"labels": OF_A_CHART}, True),
+        ("kubectl-expose", {"labels": {"helm.toolkit.fluxcd.io/name": "door", "helm.toolkit.fluxcd.io/namespace": "edge"}}, True),
+        (APPLY, {"labels": OF_A_CHART}, True),
+        (APPLY, of_release("edge", "door"), False),
+        ("kubectl-edit", {"labels": OF_A_CHART}, False),
+    ],
+)
+def test_service_made_with_kubectl_is_copied_despite_the_labels_of_a_chart(tmp_path, manager, metadata, is_copied):
+    plan = plan_of(traefik_with({}, made(manager, service_for("edge", "door", **metadata))), tmp_path)
+    assert ("Service/edge/door-extra" in copied(plan)) == is_copied
+
+
+@pytest.mark.parametrize("label", ["helm.sh/chart", "argocd.argoproj.io/instance"])
+def test_exposed_workload_of_the_monitoring_keeps_its_service(tmp_path, label):
+    grafana = workload("Deployment/monitoring/grafana", image="grafana/grafana", labels={label: "kps"})
+    exposed = made("kubectl-expose", service_for("monitoring", "grafana", labels={label: "kps"}))
+    home = home_with([*monitoring(grafana), exposed], {"kps": ChartValues({})})
+    assert copied(plan_of(home, tmp_path)) == {"Service/monitoring/grafana-extra"}
+
+
+@pytest.mark.parametrize(
+    ("manager", "at", "labels", "is_copied"),
+    [
+        ("kubectl-create", "12:00:05", {}, True),
+        (APPLY, "15:00:00", {}, True),
+        (APPLY, "12:00:05", {}, False),
+        (APPLY, "15:00:00", {"app.kubernetes.io/part-of": "argocd"}, False),
+        (APPLY, "12:00:05", OF_A_CHART, False),
+    ],
+    ids=["other command", "later", "same installation", "of an upgrade", "helm template"],
+)
+def test_object_with_the_name_of_a_component_is_copied_unless_it_was_installed_with_that(tmp_path, manager, at, labels, is_copied):
+    server = workload("Deployment/argocd/argocd", image="argoproj/argocd", labels={"app.kubernetes.io/part-of": "argocd", **OF_A_CHART})
+    added = [service_for("argocd", "argocd", labels=labels), manifest("ConfigMap/argocd/argocd-extra", labels=labels)]
+    plan = plan_of(home_with([made(APPLY, server), *(made(manager, found, at) for found in added)]), tmp_path)
+    assert copied(plan) == ({"Service/argocd/argocd-extra", "ConfigMap/argocd/argocd-extra"} if is_copied else set())
+
+
+def test_schedule_goes_with_the_app_of_its_deployer_only_if_it_saves_that_app():
+    def schedule(name, *namespaces):
+        return manifest(f"Schedule.velero.io/velero/{name}", {"template": {"includedNamespaces": [*namespaces]}}, **of_kustomization("all"))
+
+    workloads = [workload("Deployment/login/login", **of_kustomization("all")), workload("Deployment/wiki/wiki")]
+    schedules = [schedule("own", "login"), schedule("other", "wiki"), schedule("whole")]
+    deployer = manifest("Kustomization/flux-system/all")
+    assignment = proposed([workload("Deployment/velero/velero", image="velero/velero:1"), deployer, *workloads, *schedules])
+    places = {key.name: place.apps or place.assignment for key, place in assignment.places.items() if "Schedule" in key.kind}
+    assert places == {"own": ("login",), "other": "platform", "whole": "platform"}

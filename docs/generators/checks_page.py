@@ -69,11 +69,15 @@ def _shortened(found: list[str]) -> list[str]:
     return found
 
 
+def _asked_for(check: CheckDefinition) -> str:
+    return "Before its turn, it is asked only for the next node." if {"node", "drain"}.intersection(check.settled_by) else ""
+
+
 def row(check: CheckDefinition, tasks: Mapping[str, Sequence[str]]) -> str:
     """The row of one check."""
     clusters = f"clusters with {check.product}" if check.product else ""
     only_for = " in ".join(filter(None, (_APPS.get(check.data, ""), clusters)))
-    sentences = (check.summary, f"Only for {only_for}." if only_for else "", "" if check.blocks else "Only warns.")
+    sentences = (check.summary, f"Only for {only_for}." if only_for else "", "" if check.blocks else "Only warns.", _asked_for(check))
     cells = (
         f"`{check.id}`",
         " ".join(filter(None, sentences)),

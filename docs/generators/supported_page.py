@@ -6,7 +6,8 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 
 from portkey_migrate.apps.gitops import platforms
-from portkey_migrate.core.model.versions import DATE, VERSIONS
+from portkey_migrate.core.model.known_products import VERSIONS
+from portkey_migrate.core.model.versions import DATE
 from portkey_migrate.inspection.platform.product import INGRESS_CONTROLLERS
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.methods import METHODS

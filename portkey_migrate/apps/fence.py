@@ -319,6 +319,7 @@ def fences_are_in_place(context: Context) -> CheckResult:
     needs_target=False,
     scenario="namespace-fenced",
     sources="facts/kubernetes#quota-of-zero-pods, facts/kubernetes#admission-policies",
+    settled_by=("time",),
 )
 def fence_blocks_only_its_app(context: Context) -> CheckResult:
     """Where Pod starts are blocked by a quota, which applies to a whole namespace, that namespace has only one app."""

@@ -54,7 +54,7 @@ def judged(plan: Plan, findings: Sequence[Finding], refusal: CheckResult, *, is_
     row = FINDINGS[findings[0].name]
     verdicts = {finding: judge(plan, finding, is_certain=is_certain) for finding in findings}
     covered = [_printable(finding) for finding, verdict in verdicts.items() if verdict == "accepted"]
-    result = refusal
+    result = refusal.caused_by(findings[0].name)
     if 0 < len(covered) < len(verdicts):  # the message names the other objects too
         result = result.changed(message=f"{result.message} (the plan accepts only {listed([finding.object for finding in covered])})")
     if covered:
@@ -85,6 +85,6 @@ def _printable(finding: Finding) -> Finding:
 
 def _has_stopped(context: Context, subject: str) -> bool:
     reached = context.migration.reached
-    if context.plan.all_at_once is not None:
+    if context.plan.moves_at_once:
         return any(reached(f"app/{app}", "quiesced") for app in context.plan.apps)
     return reached(subject, "drained" if subject.startswith("node/") else "quiesced")

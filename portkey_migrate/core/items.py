@@ -33,6 +33,7 @@ class Check:
     check: str
     timeout: float = 0.0  # 0: the check's own
     follows: str = ""  # a rollback runs it only if this step was begun, and then always
+    for_each_node: bool = False  # it is a check of a conversion, and is asked ahead for all nodes
 
     @property
     def name(self) -> str:

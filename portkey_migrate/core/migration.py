@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any
+from typing import Any, Protocol
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Inventory, Ref
@@ -19,6 +19,14 @@ class PlannedCall:
 
     verb: str
     ref: Ref
+
+
+class Ahead(Protocol):
+    """What checks ask of `moves/readiness/look_ahead.py`."""
+
+    def stranded(self) -> Mapping[str, CheckResult]: ...
+    def obstacles(self, but: str) -> Iterable[CheckResult]: ...
+    def for_each_node(self, check: str) -> CheckResult: ...
 
 
 class Migration(ABC):
@@ -55,8 +63,11 @@ class Migration(ABC):
         """The journal's attempted rows of all subjects, or of those of one kind, the oldest first."""
 
     @abstractmethod
-    def stranded(self) -> Mapping[str, str]:
-        """The apps of the plan that are on K3s and cannot move, each with the reason."""
+    def ahead(self) -> Ahead:
+        """What the later moves of the plan would refuse."""
+
+    def read_again(self) -> None:  # noqa: B027 (a migration without a journal has read nothing)
+        """Discards what `ahead`, `expected` and `unassigned` have read."""
 
     @abstractmethod
     def unassigned(self) -> Sequence[str]:
@@ -122,8 +133,8 @@ class NothingBegun(Migration):
     def sent_rows(self, kind: str = "") -> Sequence[Any]:
         return ()
 
-    def stranded(self) -> Mapping[str, str]:
-        raise Blocked("it is not known here which apps can move")
+    def ahead(self) -> Ahead:
+        raise Blocked("it is not known here which apps and nodes can move")
 
     def unassigned(self) -> Sequence[str]:
         raise Blocked("it is not known here what would end with K3s")

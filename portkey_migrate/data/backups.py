@@ -33,7 +33,7 @@ from portkey_migrate.core.model.results import CheckResult, block, first_problem
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
 from portkey_migrate.inspection.assignment.deployers import deployer_of
-from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.platform.provided import task_for_class
 from portkey_migrate.inspection.storage.schedules import scheduled_runs
@@ -109,7 +109,14 @@ def _status_values(status: Mapping[str, Any]) -> dict[str, Any]:
     return {**values, "begun": None if began is None else datetime.fromtimestamp(began, tz=UTC).isoformat()}
 
 
-@check(data=WITH_DATA, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
+@check(
+    data=WITH_DATA,
+    scenario="retain-missing",
+    reads=("source",),
+    sources="facts/volsync#retention",
+    settled_by=("commit",),
+    settled_by_tasks=("retain-is-rendered",),
+)
 @of_each_backup
 def backup_keeps_three(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """The ReplicationSource keeps at least three backups. Without `retain`, restic keeps only the last one, which can be empty."""
@@ -169,7 +176,7 @@ def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any])
         f"{side} {name_of(other)}"
         for side in ("source", "target")
         for other in context.list(side, "ReplicationSource", ref.namespace)
-        if (side, other["metadata"]["name"]) != ("source", ref.name)
+        if (side, ObjectMeta(other).name) != ("source", ref.name)
         and _repository(context, side, ref.namespace, value_at(other, SECRET_FIELD)) == repository
     ]
     values = {"value": 1 + len(other_writers), "threshold": 1, "cluster": "both"}
@@ -261,6 +268,7 @@ def _target_is_real(context: Context, ref: Ref) -> CheckResult:
     needs_target=False,
     real_case="test_claims_in_git.py::test_usual_setups_of_volsync",
     sources="facts/volsync#volumes-of-a-mover",
+    settled_by=("commit",),
 )
 def backups_can_continue(context: Context) -> CheckResult:
     """Talos has the classes that each ReplicationSource of the app names, and storage that can do its `copyMethod`."""
@@ -272,14 +280,14 @@ def backups_can_continue(context: Context) -> CheckResult:
 def _names_of(context: Context, side: str, kind: str) -> list[str] | None:
     """None: the role of `migrate` may not list that kind. It is asked once for all apps."""
     found = context.remembered(f"readable {side} {kind}", lambda: readable(context, side, kind))
-    return None if found is None else [manifest["metadata"]["name"] for manifest in found]
+    return None if found is None else [ObjectMeta(manifest).name for manifest in found]
 
 
 def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterator[CheckResult]:
     name, spec, inventory = f"ReplicationSource {ref.namespace}/{ref.name}", source["spec"], inventory_of(context)
     if not uses_restic(source):
         yield warn(f"{name} does not use restic, so its backups are not checked. After the switchover, Talos writes to the same destination")
-    elif release := annotations_of(source).get("meta.helm.sh/release-name"):
+    elif release := ObjectMeta(source).annotations.get("meta.helm.sh/release-name"):
         what = f"Helm release {release} gives {name} the repository of K3s again with its first upgrade on Talos"
         fix = "on K3s, switch the backup off in the values of the chart, and define the same ReplicationSource and its Secret beside the release"
         is_upgraded = deployer_of(source, RELEASE) and is_deployed_by_flux(context)
@@ -290,7 +298,7 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
     if not context.has_target:
         return
     mover: Mapping[str, str] = next((part for part in spec.values() if isinstance(part, Mapping) and "copyMethod" in part), spec.get("restic") or {})
-    method, classes = mover.get("copyMethod"), {found["metadata"]["name"]: found for found in context.list("target", "StorageClass")}
+    method, classes = mover.get("copyMethod"), {ObjectMeta(found).name: found for found in context.list("target", "StorageClass")}
     kinds = {"cacheStorageClassName": "StorageClass", **({CLASS: "StorageClass"} if method in ("Snapshot", "Clone") else {})}
     kinds |= {"volumeSnapshotClassName": "VolumeSnapshotClass.snapshot.storage.k8s.io"} if method == "Snapshot" else {}
     for field in (field for field, kind in kinds.items() if mover.get(field) and mover[field] in (_names_of(context, "source", kind) or ())):

@@ -14,7 +14,6 @@ from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, Plan, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.model.ways import COPY, DISK, EXPORT, LEFT_BEHIND, OPERATOR, REBIND, REMOUNT, REPLICATE, VolumeSettings, way_of_folder
 from portkey_migrate.data.databases.servers import read_databases
 from portkey_migrate.data.disks.discovery import with_disks
@@ -59,7 +58,7 @@ def pod_specs(assignment: Assignment, app: AssignedApp) -> list[Mapping[str, Any
 def list_mounts(assignment: Assignment, plan: Plan | None) -> list[Mount]:
     """Every claim of K3s, then the folders that its workloads mount without one. Without a plan, the ways are those that `migrate init` proposes."""
     mounts = [*_claims(assignment, plan), *_folders(assignment, plan)]
-    exports = plan is not None and plan.all_at_once is not None
+    exports = plan is not None and plan.moves_at_once
     return [mount._replace(way=EXPORT) if exports and mount.way == COPY else mount for mount in mounts]
 
 
@@ -138,7 +137,7 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
     shares = tuple(sorted({share for workload in workloads for share, writes in _shares(workload, volumes) if writes}))
     namespaces = dict.fromkeys(workload.namespace for workload in workloads)
     backups = [backup for namespace in namespaces for backup in replication_sources(context, "source", namespace)]
-    exports = app.strategy == ALL_AT_ONCE
+    exports = not app.moves_alone
     return {
         "volumes": tuple(replace(volume, way=EXPORT) if exports and volume.way == COPY else volume for volume in volumes),
         "shares": shares,

@@ -20,7 +20,6 @@ from portkey_migrate.core.hints import FileEdit, Fix, arguments
 from portkey_migrate.core.model import EXPORTED, Plan, value_at
 from portkey_migrate.core.model.estimates import Estimate, Part, named
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import as_in_a_plan, count, duration
 from portkey_migrate.data.copy.copies import TIMED, Pass, copies_of
@@ -173,7 +172,9 @@ def _with_estimate(context: Context, result: CheckResult, parts: Sequence[Part])
     return result.changed(values={**result.values, **Estimate(parts, bool(needs_hands)).values()})
 
 
-@check(reads=("source",), real_case="test_starts.py::test_slow_app_moves_and_returns", sources="facts/kubernetes#terminating-pods")
+@check(
+    reads=("source",), real_case="test_starts.py::test_slow_app_moves_and_returns", sources="facts/kubernetes#terminating-pods", settled_by=("time",)
+)
 def start_fits_the_limit(context: Context) -> CheckResult:
     """The start of the app on K3s fits into the limit. It is recorded, so that a move and a rollback wait long enough for the Pods."""
     pods = pods_of(context, "source")
@@ -185,7 +186,12 @@ def start_fits_the_limit(context: Context) -> CheckResult:
     return ok(_started(start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace), HAS_PROBES: has_probes})
 
 
-@check(reads=("source",), real_case="test_ordinary_apps.py::test_pod_that_ends_slowly", sources="facts/kubernetes#pods-that-end-slowly")
+@check(
+    reads=("source",),
+    real_case="test_ordinary_apps.py::test_pod_that_ends_slowly",
+    sources="facts/kubernetes#pods-that-end-slowly",
+    settled_by=("time",),
+)
 def stop_fits_the_limit(context: Context) -> CheckResult:
     """No Pod of the app is known to end too slowly for the limit. A grace period that would allow it is a warning."""
     if context.app is None or not context.app.outage or not context.rollback_seconds:
@@ -196,7 +202,7 @@ def stop_fits_the_limit(context: Context) -> CheckResult:
     allowed = seconds_until_rollback(context.app.outage, context.rollback_seconds)
     start = _start_of_app(context, pods) or 0.0
     always_fits = start + sum(map(grace_period, pods)) <= allowed
-    moves_next = context.app.strategy == ROLLING and context.migration.reached(context.subject, "prepared")
+    moves_next = context.app.moves_alone and context.migration.reached(context.subject, "prepared")
     result = ok("the grace periods of its Pods fit into the limit", cluster="source")
     if always_fits and not moves_next:  # the delays cost a command in each container
         return result
@@ -224,7 +230,7 @@ def _judge_slow_stop(context: Context, start: float, delays: Sequence[tuple[int,
 def seconds_for_pods(context: Context, *, are_ready: bool = False) -> float:
     """The time for a start or a stop. Pods that `are_ready` need it only if they lack a probe, because they are then ready before they answer."""
     # If all apps move at once, their limit is hours, for which one broken app must not keep the others waiting.
-    limit = context.app.outage if context.app is not None and context.app.strategy == ROLLING else 0.0
+    limit = context.app.outage if context.app is not None and context.app.moves_alone else 0.0
     measured = (context.migration.passed_entry_check(context.subject, "start-fits-the-limit") or ok()).values
     return 0.0 if are_ready and measured.get(HAS_PROBES) else max(Scale.timeout, limit, 2 * float(measured.get(POD_SECONDS, 0.0)))
 

@@ -68,7 +68,7 @@ def result_text(result: CheckResult | None) -> str | None:
     if result is None:
         return None
     ref = result.watch
-    data = {**vars(result), "fixes": None, "fix": result.fix}
+    data = {**vars(result), "fixes": None, "causes": None, "parts": None, "fix": result.fix}
     data["watch"] = None if ref is None else [ref.system, ref.kind, ref.namespace, ref.name]
     return text(stamped({key: value for key, value in data.items() if value or key == "verdict"}))
 

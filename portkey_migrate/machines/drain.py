@@ -30,7 +30,7 @@ from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.steps import OnRollback, Retry
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.pods import apps_of_pod, interrupted_apps
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
@@ -133,7 +133,7 @@ def may_wait(pod: Mapping[str, Any], node: Node, context: Context) -> bool:
 
 def _unaccepted_waits(pod: Mapping[str, Any], node: Node, context: Context) -> list[Finding]:
     apps = apps_of_pod(context, "source", pod)
-    return unaccepted_waits(context.plan, node.name, apps, pod["metadata"]["namespace"], controller_of(pod).get("name", ""))
+    return unaccepted_waits(context.plan, node.name, apps, ObjectMeta(pod).namespace, controller_of(pod).get("name", ""))
 
 
 def k3s_is_unused(plan: Plan, assignment: Assignment, reached: Callable[[str, str], bool]) -> bool:
@@ -144,9 +144,13 @@ def k3s_is_unused(plan: Plan, assignment: Assignment, reached: Callable[[str, st
 
 
 @check(
-    scenario="pods-do-not-fit", reads=("source",),
+    scenario="pods-do-not-fit",
+    reads=("source",),
     sources="facts/kubernetes#room-on-other-nodes",
-)  # fmt: skip
+    settled_by=("app", "drain", "time"),
+    settled_by_tasks=("names-lead-to-talos", "move-ingress-address"),
+    causes=("order",),
+)
 def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     """All Pods of the node fit on the nodes that stay, except for those that the plan accepts to wait."""
     if context.node is None:
@@ -154,7 +158,7 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     if context.machine is not None and context.machine.is_last_server:
         return ok("K3s ends with this machine, so its Pods do not move", cluster="source")
     moving = pods_on(context, context.node.name)
-    places = [other for other in places_of(context, "source") if other.node["metadata"]["name"] != context.node.name]
+    places = [other for other in places_of(context, "source") if ObjectMeta(other.node).name != context.node.name]
     bound = [(pod, device) for pod in moving if (device := device_of(pod))]
     waiting = [*bound, *place((pod for pod in moving if not device_of(pod)), places)]
     refused = [(pod, why) for pod, why in waiting if not may_wait(pod, context.node, context)]
@@ -172,11 +176,17 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
         return judged(context.plan, sorted(findings, key=str), refusal)
     if waiting:
         return warn(f"these Pods will wait, as the plan accepts: {_with_reasons(waiting)}", **values)
-    names = ", ".join(sorted(other.node["metadata"]["name"] for other in places))
+    names = ", ".join(sorted(ObjectMeta(other.node).name for other in places))
     return ok(f"{count(len(moving), 'Pod fits', 'Pods fit')} on {names or 'no other node'}", **values)
 
 
-@check(real_case="../machines/k3s/test_node_checks.py::test_database_must_keep_a_node", reads=("source",), sources="facts/kubernetes#image-pulls")
+@check(
+    real_case="../machines/k3s/test_node_checks.py::test_database_must_keep_a_node",
+    reads=("source",),
+    sources="facts/kubernetes#image-pulls",
+    settled_by=("time",),
+    foresees=True,
+)
 def waiting_apps_can_move(context: Context) -> CheckResult:
     """Records the answers and images of the apps that may wait, for their moves. None loses the only node of a database."""
     node = context.node
@@ -223,9 +233,12 @@ def _closed_windows(restarted: Sequence[tuple[str, Mapping[str, Any]]], node: No
 
 
 @check(
-    scenario="pod-without-controller", reads=("source", "target"),
+    scenario="pod-without-controller",
+    reads=("source", "target"),
     sources="facts/kubernetes#drains-and-disruption-budgets",
-)  # fmt: skip
+    settled_by=("time",),
+    foresees=True,
+)
 def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (one for each verdict)
     """Each Pod of the node has a controller, which creates it again on another node. One that must be restarted for that is in its window."""
     if context.node is None:
@@ -244,7 +257,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         (side, pod) for side, pod in moving if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
     ]
     if not context.key and (protected := [pod for _, pod in blocked if is_of_longhorn(pod)]):
-        deployments = (f"deploy/{labels_of(pod).get('app')}" for pod in protected)
+        deployments = (f"deploy/{ObjectMeta(pod).labels.get('app')}" for pod in protected)
         side = next(side for side, pod in blocked if pod is protected[0])
         fix = Fix(to_copy=KUBECTL.line(context, side, protected[0]["metadata"]["namespace"], "scale", *deployments, "--replicas=2"))
         return block(f"Longhorn lets these Pods go only if each has a second one: {listed([*map(name_of, protected)])}", fix, **values)

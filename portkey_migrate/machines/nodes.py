@@ -8,7 +8,8 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, NodeInventory, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Step
-from portkey_migrate.inspection.nodes.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.inspection.nodes.k3s_servers import REMOVE, STARTUP_TAINTS
 from portkey_migrate.inspection.nodes.on_talos import kept_labels, kept_taints
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -105,7 +106,7 @@ class RestoreLabelsAndTaints(Step):
         if context.machine is None or observed.object is None:
             side = self.ref(context).system
             raise Blocked(f"{CLUSTERS[side]} has no node {self.node}", hint=KUBECTL.line(context, side, "", "get", "nodes"))
-        labels, taints = labels_of(observed.object), value_at(observed.object, "spec.taints") or []
+        labels, taints = ObjectMeta(observed.object).labels, value_at(observed.object, "spec.taints") or []
         wanted_labels, wanted_taints = self.wanted(context.machine)
         present = {(taint["key"], taint["effect"]) for taint in taints}
         lost = [taint for taint in wanted_taints if (taint["key"], taint["effect"]) not in present]

@@ -17,7 +17,6 @@ from portkey_migrate.core.model import App, AppInventory, Host, Ref, Selector, m
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import BY_POLICY, NO_FENCE, Adoption
 from portkey_migrate.core.model.relays import BY_RELAYS, Relay
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment, assign
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, read_cluster, unmarked
@@ -98,7 +97,7 @@ def read_adopted(app: App, context: Context) -> AppInventory:
         traffic=BY_RELAYS,
         adoption=Adoption(tuple("/".join(place) for place in stand_ins if context.exists(Ref("target", "ReplicaSet", *place)))),
     )
-    if on_k3s is not None and app.strategy == ROLLING:
+    if on_k3s is not None and app.moves_alone:
         inventory = _with_k3s(app, inventory, relays, on_k3s, context)
     return replace(inventory, hosts=tuple(_with_addresses(host, inventory, context) for host in hosts))
 

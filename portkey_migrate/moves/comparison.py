@@ -17,7 +17,6 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off, stopped_fields
 from portkey_migrate.core.model import CLUSTERS, matches
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.workloads.images import digest
@@ -69,7 +68,7 @@ class Record:
 
 def compare(record: Record, context: Context) -> list[Difference]:
     """Raises `Unreachable` if a cluster does not answer. Clusters that never run together have no differences."""
-    can_compare = context.inventory is not None and context.inventory.strategy == ROLLING and context.sides == tuple(CLUSTERS)
+    can_compare = context.inventory is not None and context.inventory.moves_alone and context.sides == tuple(CLUSTERS)
     return [*_Comparison(record, context).differences()] if can_compare else []
 
 

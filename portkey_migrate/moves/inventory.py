@@ -23,7 +23,6 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import App, AppInventory, Database, Plan
 from portkey_migrate.core.model.relays import BY_RELAYS
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.data.discovery import read_data
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.reading import read_assignment, refuse, require_all_kinds
@@ -72,7 +71,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         generated=tuple(f"{key.namespace}/{key.name}" for key in generated),
         helm_charts=tuple(helm_commands(assigned.deployed_by, assignment.objects)),
         traffic=BY_RELAYS,
-        relays=read_relays(workloads, assignment) if app.strategy == ROLLING else (),
+        relays=read_relays(workloads, assignment) if app.moves_alone else (),
         **read_data(app, assignment, workloads, context, data),
     )
     inventory = replace(inventory, called=called_by_earlier_moves(inventory, context))

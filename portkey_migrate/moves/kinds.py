@@ -47,7 +47,8 @@ from portkey_migrate.core.model.ways import COPY, REBIND
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.relocation.discovery import read_relocation
 from portkey_migrate.data.volumes import storage_test
-from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of, own_taints
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, own_taints
 from portkey_migrate.inspection.objects.object_rules import USUAL_KINDS
 from portkey_migrate.machines.talos.discovery import survey
 from portkey_migrate.moves import registry
@@ -186,7 +187,7 @@ class Nodes(Kind[NodeInventory]):
         node = context.get(Ref("source", "Node", "", entry.name)).object
         if node is None:
             raise Blocked(f"K3s has no node {entry.name}", fix=Fix("correct `nodes` in phases/migration.yaml"), hint="migrate preflight")
-        labels = labels_of(node)
+        labels = ObjectMeta(node).labels
         vm = proxmox_of(context).vm(entry.vm) if entry.vm else {}
         return NodeInventory(
             entry.name,
@@ -228,7 +229,7 @@ def last_server(journal: Any) -> str:
 def _other_servers(context: Context, without: str) -> tuple[str, ...]:
     """The addresses of the other K3s servers."""
     nodes = context.list("source", "Node")
-    return tuple(sorted(address_of(node) for node in nodes if node["metadata"]["name"] != without and CONTROL_PLANE in labels_of(node)))
+    return tuple(sorted(address_of(node) for node in nodes if ObjectMeta(node).name != without and CONTROL_PLANE in ObjectMeta(node).labels))
 
 
 NODES = Nodes()
@@ -322,12 +323,12 @@ def lifecycle_of(method: Method, entry: Entry) -> Lifecycle:
 
 
 def entry_checks(method: Method, life: Lifecycle, state: str, context: Context | None = None) -> list[checks.CheckDefinition]:
-    """The checks on the arrow to a state that apply to a method, and to the products of the clusters. Without a context: to any products.
+    """The checks on the arrow to a state that apply to all kinds of an app's data, and to the products of the clusters. Without a context: to any.
 
     An app is checked without Talos as long as that does not exist.
     """
     reuses = context is not None and context.inventory is not None and context.inventory.reused  # also beside a volume that is copied
-    data = checks.SAME_VOLUME[0] if reuses else method.guarantee.data
+    data = (method.guarantee.data, *(checks.SAME_VOLUME if reuses else ()))
     found = registry.applicable_checks(life.checks_before(state), data, context.products if context is not None else None)
     lacks_target = state in method.before_target or (context is not None and context.app is not None and not context.has_target)
     return [check for check in found if not (lacks_target and "target" in check.reads and check.needs_target)]

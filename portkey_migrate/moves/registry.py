@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
+from functools import wraps
 from types import ModuleType
 
 from portkey_migrate.apps import fence, volsync
@@ -45,6 +47,7 @@ from portkey_migrate.apps.workloads import (
 )
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.errors import UnknownName
+from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import aliases
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data import backups, downtime, writers
@@ -148,12 +151,18 @@ def check_by_id(id_: str) -> CheckDefinition:
         raise UnknownName(f"no check is named {id_}") from None
 
 
-def applicable_checks(ids: Iterable[str], data: str, products: Mapping[str, Collection[str]] | None = None) -> list[CheckDefinition]:
-    """Those of these checks that apply to a method with this guarantee about data. `products`: as in `Context`; None: any.
+def check_of(item: Check) -> CheckDefinition:
+    """The check of a row of a recipe."""
+    check = check_by_id(item.check)
+    return replace(check, run=wraps(check.run)(lambda context: context.migration.ahead().for_each_node(check.id))) if item.for_each_node else check
 
-    Only apps have such a guarantee. Where it is unknown, no check is left out because of it.
+
+def applicable_checks(ids: Iterable[str], data: Collection[str], products: Mapping[str, Collection[str]] | None = None) -> list[CheckDefinition]:
+    """Those of these checks that apply to an app with these kinds of data. `products`: as in `Context`; None: any.
+
+    Only apps have data. Where its kind is unknown, no check is left out because of it.
     """
-    checks = [check for check in map(check_by_id, ids) if not check.data or data in (*check.data, "unknown")]
+    checks = [check for check in map(check_by_id, ids) if not check.data or not {*check.data, "unknown"}.isdisjoint(data)]
     if products is None:
         return checks
     return [check for check in checks if not check.product or any(check.product in products.get(system, ()) for system in check.reads)]

@@ -9,7 +9,7 @@ from ipaddress import IPv4Network
 from typing import Any
 
 from portkey_migrate.apps.platform.seed import secrets_to_seed
-from portkey_migrate.core.cluster.names import CEPH_RBD
+from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
@@ -24,7 +24,7 @@ from portkey_migrate.inspection.network.route_addresses import published_address
 from portkey_migrate.inspection.nodes.architectures import BuildReader
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.inspection.storage.nfs import share_of
-from portkey_migrate.inspection.storage.ways import Ways
+from portkey_migrate.inspection.storage.ways import LONGHORN, NFS, Ways
 from portkey_migrate.moves.order.proof import TWO_CONTROL_PLANES
 from portkey_migrate.planning.answers import Answers
 from portkey_migrate.planning.k3s.apps import FoundApp, describe_apps
@@ -34,7 +34,7 @@ from portkey_migrate.planning.k3s.longhorn_disks import LonghornDisks
 from portkey_migrate.planning.k3s.machine_facts import MachineFacts
 from portkey_migrate.planning.k3s.machines import Machine, machine_of
 from portkey_migrate.planning.k3s.networks import Choice, choose_for_talos, networks_of
-from portkey_migrate.planning.k3s.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, components, recognize
+from portkey_migrate.planning.k3s.products import NONE, Products, components, recognize
 from portkey_migrate.planning.k3s.proposed_methods import Proposal, propose_methods
 from portkey_migrate.planning.order.order import SOAK, find_order, nodes_named_by_apps, search_for
 from portkey_migrate.planning.order.search import Order

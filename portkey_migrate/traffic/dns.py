@@ -22,7 +22,7 @@ from portkey_migrate.core.items import Check, Question, Recipe
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Ref, Side, Task, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, CheckResult, block, ok, skip, warn, worst_of
-from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, MOVE_INGRESS_ADDRESS, ROLLING
+from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, MOVE_INGRESS_ADDRESS
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -152,7 +152,7 @@ def names_lead_to_the_app(context: Context) -> CheckResult:
         return warn(f"{listed(lost, _SHOWN)} had an address before the move, and has none now", NO_ADDRESS, **values)
     if not wrong:
         return ok(_summary(names, side), **values) if names else skip("the app has no host name")
-    if inventory_of(context).strategy != ROLLING:
+    if not inventory_of(context).moves_alone:
         return warn(f"users do not reach the app. Change in DNS: {_changes(wrong, side)}", **values)
     if not inventory_of(context).members:  # `no-name-ends-with-k3s` asks for the change in time
         return ok(f"both clusters serve {listed([name.name for name in names], _SHOWN)}", **values)
@@ -181,7 +181,7 @@ def no_name_needs_talos(context: Context) -> CheckResult:
     return ok("no name of the app points to Talos", **values)
 
 
-@check(real_case=_REAL_CASE, when="moving", sources=_SOURCES)
+@check(real_case=_REAL_CASE, when="moving", sources=_SOURCES, settled_by=("time",), settled_by_tasks=("names-lead-to-talos", "move-ingress-address"))
 def no_name_ends_with_k3s(context: Context) -> CheckResult:
     """No host name of an app leads to an address that ends with K3s. The operator confirms each name that leads to neither cluster."""
     return worst_of([_no_host_name_ends(context), *ending_name_servers(context)], ok())
@@ -253,7 +253,7 @@ def _ending_ports(context: Context, instead: str) -> str:
     return f"K3s stops serving these ports at {machine.address}: {'; '.join(offers)}. {advice}" if offers else ""
 
 
-@check(blocks=False, real_case=_REAL_CASE, when="moving", sources=_SOURCES)
+@check(blocks=False, real_case=_REAL_CASE, when="moving", sources=_SOURCES, settled_by=("time",))
 def names_lead_to_talos(context: Context) -> CheckResult:
     """Lists the DNS records that have to change, and the names that the operator has to confirm, before the question about them."""
     inventories = begun_apps(context)
@@ -261,7 +261,7 @@ def names_lead_to_talos(context: Context) -> CheckResult:
     wrong = [name for name in names if name.has_record_for("source") and not name.moved_by]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
     on_k3s = [name for name in names if name.leads_to("source") and not name.moved_by]
-    if on_k3s and not context.has_target and context.plan.all_at_once is not None:
+    if on_k3s and context.talos_comes_in_the_downtime:
         lost = ending_addresses(context)
         wrong = [name for name in wrong if lost.intersection(name.sides)]
         values["value"] = len(wrong)

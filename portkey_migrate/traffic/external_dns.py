@@ -19,7 +19,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
-from portkey_migrate.inspection.workloads.live_entries import live_entries
+from portkey_migrate.inspection.workloads.in_containers import live_entries
 from portkey_migrate.systems.kube.secret import is_masked
 
 EXCLUDE = annotation_path("external-dns.alpha.kubernetes.io/exclude")

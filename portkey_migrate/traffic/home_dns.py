@@ -20,11 +20,12 @@ from portkey_migrate.core.model.tasks import Words
 from portkey_migrate.core.ports import HomeNetwork
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.nodes.k3s_servers import machine_of
 from portkey_migrate.inspection.storage.nfs import file_servers
-from portkey_migrate.inspection.workloads.essential_programs import serves_dns_at_its_node
+from portkey_migrate.inspection.workloads.known_programs import serves_dns_at_its_node
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.proxmox import proxmox_of
@@ -55,7 +56,7 @@ def _dns_addresses(app: AssignedApp, assignment: Assignment) -> set[str]:
     return addresses
 
 
-def _with_dns_port(keys: Collection[ObjectKey], assignment: Assignment) -> list[pools.Manifest]:
+def _with_dns_port(keys: Collection[ObjectKey], assignment: Assignment) -> list[Object]:
     services = (assignment.objects[key] for key in keys)
     return [service for service in services if any(port["port"] == _PORT for port in value_at(service, "spec.ports") or ())]
 
@@ -147,7 +148,7 @@ def _hosts_of_this_computer(context: Context, assignment: Assignment) -> Iterato
         yield from ((urlsplit(url).hostname or "", task.name) for url in _downloads(words))
 
 
-def _volumes(assignment: Assignment) -> list[pools.Manifest]:
+def _volumes(assignment: Assignment) -> list[Object]:
     volumes = [assignment.objects[key] for key in assignment.index.of_kind("PersistentVolume")]
     for workload in assignment.index.workloads:
         for pods in assignment.pods_of(workload):

@@ -20,28 +20,15 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.connections import INGRESS_CONTROLLER, Connections
 from portkey_migrate.inspection.network.enforcement import MATCH_MODE, Enforcement, enforcement_on_k3s, enforcement_on_talos
-from portkey_migrate.inspection.network.network_policies import (
-    EGRESS,
-    INGRESS,
-    PEERS,
-    Connection,
-    End,
-    Manifest,
-    Port,
-    Rule,
-    peers,
-    rules_for,
-    rules_in,
-)
+from portkey_migrate.inspection.network.network_policies import EGRESS, INGRESS, PEERS, Connection, End, Port, Rule, peers, rules_for, rules_in
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, address_of
-from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 
-_ALL_PODS: Manifest = {"namespaceSelector": {}}
+_ALL_PODS: Object = {"namespaceSelector": {}}
 _DEFAULT_PODS = {"source": "10.42.0.0/16", "target": "10.244.0.0/16"}
 _API_PORT = Port("TCP", 6443)
 
@@ -52,7 +39,7 @@ class Cut(NamedTuple):
     client: str
     server: str
     rule: Rule  # admits it on K3s
-    missing_peers: Sequence[Manifest]
+    missing_peers: Sequence[Object]
     needs_match_mode: bool = False
 
 
@@ -72,15 +59,15 @@ def describe(cuts: Sequence[Cut]) -> str:
 
 
 class _Comparison:
-    def __init__(self, context: Context, policies: Sequence[Manifest], on_talos: Enforcement) -> None:
+    def __init__(self, context: Context, policies: Sequence[Object], on_talos: Enforcement) -> None:
         self._context = context
         self._connections = Connections(context)
         self._enforcement = {"source": enforcement_on_k3s(context), "target": on_talos}
         places = read_assignment(context, context.app).places
         carried = [policy for policy in policies if places[ObjectKey.of(policy)].apps]
-        present = (readable(context, "target", "NetworkPolicy") or ()) if talos_runs(context) else ()
+        present = (readable(context, "target", "NetworkPolicy") or ()) if context.can_ask_talos else ()
         self._on_k3s = policies
-        self._on_talos = [*{name_of(policy): policy for policy in (*carried, *present) if RELAY_LABEL not in labels_of(policy)}.values()]
+        self._on_talos = [*{name_of(policy): policy for policy in (*carried, *present) if RELAY_LABEL not in ObjectMeta(policy).labels}.values()]
 
     def cuts(self) -> Iterator[Cut]:
         own = self._connections.workloads
@@ -89,7 +76,7 @@ class _Comparison:
             if client.workload in own:
                 yield from self._cuts_of(connection, EGRESS)
             # The stand-in of another app has its policies, so they cut this app off before that one moves.
-            if server.workload in own or talos_runs(self._context):
+            if server.workload in own or self._context.can_ask_talos:
                 yield from self._cuts_of(connection, INGRESS)
         for workload in own:
             for end, pods in self._connections.ends_of(workload):
@@ -106,7 +93,7 @@ class _Comparison:
         selected = client if direction == EGRESS else server
         peer = server if direction == EGRESS else client
         by_address = [rule for rule in rules_for(self._on_k3s, selected, direction, port) or () if self._covers_pods("source", rule)]
-        if by_address and peer.name == INGRESS_CONTROLLER and talos_runs(self._context):
+        if by_address and peer.name == INGRESS_CONTROLLER and self._context.can_ask_talos:
             peer = self._connections.ingress_controller("target") or peer
         if by_address and not self._admits("target", rules_for(self._on_talos, selected, direction, port), peer):
             yield Cut(client.name, server.name, by_address[0], [_ALL_PODS])
@@ -119,8 +106,8 @@ class _Comparison:
         of_nodes = [network for node in self._nodes(side) if (network := value_at(node, "spec.podCIDR"))]
         return self._enforcement[side].matches("pods") and any(map(rule.covers, of_nodes or [cluster.facts.get("pods") or _DEFAULT_PODS[side]]))
 
-    def _nodes(self, side: str) -> Sequence[Manifest]:
-        return self._context.list(side, "Node") if side == "source" or talos_runs(self._context) else ()
+    def _nodes(self, side: str) -> Sequence[Object]:
+        return self._context.list(side, "Node") if side == "source" or self._context.can_ask_talos else ()
 
     # ---- the API server ----
 
@@ -136,7 +123,7 @@ class _Comparison:
         return accounts
 
     def _api_servers(self, side: str) -> list[str]:
-        return [address for node in self._nodes(side) if CONTROL_PLANE in labels_of(node) and (address := address_of(node))]
+        return [address for node in self._nodes(side) if CONTROL_PLANE in ObjectMeta(node).labels and (address := address_of(node))]
 
     def _cuts_from_api(self, client: End) -> Iterator[Cut]:
         """A machine that is converted keeps its address."""
@@ -156,7 +143,7 @@ class _Comparison:
 
 
 def admit(context: Context, cuts: Sequence[Cut]) -> Iterator[Fix]:
-    additions: list[tuple[Rule, Manifest]] = []
+    additions: list[tuple[Rule, Object]] = []
     for cut in cuts:
         additions += [(cut.rule, peer) for peer in cut.missing_peers if (cut.rule, peer) not in additions]
     for rule, peer in additions:
@@ -164,10 +151,10 @@ def admit(context: Context, cuts: Sequence[Cut]) -> Iterator[Fix]:
     if any(cut.needs_match_mode for cut in cuts):
         on_talos = enforcement_on_talos(context)
         modes = "[nodes, pods]" if on_talos and on_talos.matches("pods") else "nodes"
-        yield FileEdit(f"give the chart of Cilium this value{', and restart its Pods' if talos_runs(context) else ''}", f"{MATCH_MODE}: {modes}")
+        yield FileEdit(f"give the chart of Cilium this value{', and restart its Pods' if context.can_ask_talos else ''}", f"{MATCH_MODE}: {modes}")
 
 
-def _add_peer(context: Context, rule: Rule, peer: Manifest) -> Iterator[Fix]:
+def _add_peer(context: Context, rule: Rule, peer: Object) -> Iterator[Fix]:
     """GitOps would undo a patch on K3s. On Talos it is paused until the move is complete."""
     assignment = read_assignment(context, context.app)
     key = rule.policy
@@ -178,7 +165,7 @@ def _add_peer(context: Context, rule: Rule, peer: Manifest) -> Iterator[Fix]:
         whom = "all Pods" if peer == _ALL_PODS else "the API server of Talos"
         yield FileEdit(f"{'in Git, ' if is_from_git else ''}admit {whom} in {place}", f"- {yaml_writer.value(peer)}")
         commands += [] if is_from_git else _patch(context, "source", rule, peer)
-    if talos_runs(context) and context.exists(key.ref("target")):
+    if context.can_ask_talos and context.exists(key.ref("target")):
         commands += _patch(context, "target", rule, peer)
     if commands:
         is_only_talos = is_from_git or peer in rule.peers
@@ -186,7 +173,7 @@ def _add_peer(context: Context, rule: Rule, peer: Manifest) -> Iterator[Fix]:
         yield from commands
 
 
-def _patch(context: Context, side: str, rule: Rule, peer: Manifest) -> list[Fix]:
+def _patch(context: Context, side: str, rule: Rule, peer: Object) -> list[Fix]:
     """If the policy on Talos has other rules than that on K3s, it gets a further one."""
     ref = rule.policy.ref(side)
     policy = context.get(ref).object

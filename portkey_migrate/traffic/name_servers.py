@@ -14,7 +14,6 @@ from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model import AppInventory, OpenPort
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS, NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, warn
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.ports import DnsReply, HomeNetwork
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -153,7 +152,7 @@ def _places(context: Context) -> dict[str, list[str]]:
 
 def _has_its_routes(context: Context, app: str) -> bool:
     """A server can take its records from the routes. If everything moves at once, it starts before Talos has those of the other apps."""
-    is_early = inventory_of(context).strategy != ROLLING and not context.rolling_back
+    is_early = not inventory_of(context).moves_alone and not context.rolling_back
     return app in context.plan.apps and (not is_early or context.migration.reached(f"app/{app}", "started"))
 
 

@@ -19,15 +19,14 @@ from portkey_migrate.core.model import App, Member, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP, UDP, NetworkNeeds
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.cluster_networks import FIXED_PLACES, services_of
 from portkey_migrate.inspection.network.network_policies import peers
-from portkey_migrate.inspection.workloads.single_programs import is_only_a_client
+from portkey_migrate.inspection.workloads.known_programs import is_only_a_client
 from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
 from portkey_migrate.traffic.addresses.closed_ports import closed_ports
 from portkey_migrate.traffic.addresses.pools import ipv4_network
@@ -74,7 +73,7 @@ def _settings(assigned: AssignedApp, assignment: Assignment) -> Iterator[str]:
     for key in assigned.of_kind("ConfigMap"):  # also those that it reads from the API server
         yield from map(str, (assignment.objects[key].get("data") or {}).values())
     for key in (key for key in (*assigned.owned, *assigned.shared) if "Middleware" in key.kind or key.kind == "Ingress"):  # allow lists
-        yield str([assignment.objects[key].get("spec"), annotations_of(assignment.objects[key])])
+        yield str([assignment.objects[key].get("spec"), ObjectMeta(assignment.objects[key]).annotations])
     for key in assignment.external.keys.intersection(assigned.of_kind("Service")):
         yield from assignment.external.destinations(key)
     for key in assigned.of_kind("NetworkPolicy"):  # `target-enforces-policies` compares what whole networks admit
@@ -124,7 +123,7 @@ def counted(problems: Sequence[CheckResult], otherwise: str, cluster: str) -> Ch
 def app_needs_no_udp_relay(context: Context) -> CheckResult:
     """All UDP of the app moves with its address, or is forwarded between the clusters."""
     inventory = inventory_of(context)
-    if inventory.strategy != ROLLING:
+    if not inventory.moves_alone:
         return skip("the clusters never run together", cluster="source")
     ports = [port for port in inventory.open_ports if port.protocol != TCP and not port.moves and not port.is_forwarded]
     places = [f"{port.addresses[0]}:{port.port}" if port.addresses else f"node port {port.node_port}" for port in ports]
@@ -176,10 +175,10 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     problems = []
     local = dict.fromkeys(f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_local and not port.moves)
-    if local and inventory.strategy == ROLLING:
+    if local and inventory.moves_alone:
         what = f"despite externalTrafficPolicy Local of {listed(list(local))}, the app sees one private address for all clients that still use K3s"
         problems.append(report(context, "client-address", local, f"{what}, and cannot admit or ban them by theirs"))
-    if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
+    if not inventory.moves_alone and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
         problems.append(warn(risk, POD_ON_EACH_NODE))
     return counted(problems, "nothing shows that the app needs the address of its peer", "both")
 
@@ -212,7 +211,7 @@ def _keeps_its_address(service: str, address: str, assignment: Assignment, conte
         return network is not None and str(network.network_address + FIXED_PLACES[service]) == address
     key = ObjectKey.parse(f"Service/{service}")
     # Without a stand-in, Argo CD creates the Service, with an address only if Git has one.
-    is_synced = context.plan.all_at_once is not None and context.uses("target", ARGOCD) and address not in _fixed([key], assignment)
+    is_synced = context.plan.moves_at_once and context.uses("target", ARGOCD) and address not in _fixed([key], assignment)
     is_copied = bool(assignment.places[key].apps) and key not in assignment.index.owners and not is_synced
     return is_copied and is_free_on_talos(address, context)
 
@@ -221,7 +220,7 @@ def _keeps_its_address(service: str, address: str, assignment: Assignment, conte
 def app_needs_no_host_port(context: Context) -> CheckResult:
     """No workload of the app serves at a port of its node, where nothing can forward its clients, and Cilium closes no port of the app."""
     inventory = inventory_of(context)
-    if inventory.strategy != ROLLING:
+    if not inventory.moves_alone:
         return skip("each machine keeps its address", cluster="source")
     problems = []
     if members := [member for member in inventory.members if _uses_ports_of_nodes(member, context)]:
@@ -236,7 +235,7 @@ def app_needs_no_host_port(context: Context) -> CheckResult:
 
 def _uses_ports_of_nodes(member: Member, context: Context) -> bool:
     """A DaemonSet in the network of its node that declares no port is an agent of that node. A known client serves nobody there."""
-    workloads = (found for found in context.list("source", member.kind, member.namespace) if found["metadata"]["name"] == member.name)
+    workloads = (found for found in context.list("source", member.kind, member.namespace) if ObjectMeta(found).name == member.name)
     spec = pod_spec(member.kind, next(workloads, None))
     ports: list[Mapping[str, Any]] = []
     for container in containers_of(spec):

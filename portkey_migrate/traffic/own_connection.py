@@ -15,7 +15,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.inspection.workloads.essential_programs import VPN
+from portkey_migrate.inspection.workloads.known_programs import VPN
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.name_servers import network_of
 from portkey_migrate.traffic.network_needs import counted

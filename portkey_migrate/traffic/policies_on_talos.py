@@ -13,19 +13,11 @@ from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.enforcement import enforcement_on_k3s, enforcement_on_talos
-from portkey_migrate.inspection.network.network_policies import (
-    EGRESS,
-    INGRESS,
-    Manifest,
-    allows_calls_by_labels,
-    pod_keys,
-    policies_of,
-    refuses_somebody,
-)
+from portkey_migrate.inspection.network.network_policies import EGRESS, INGRESS, allows_calls_by_labels, pod_keys, policies_of, refuses_somebody
 from portkey_migrate.inspection.network.plugins import CILIUM, UNSEEN_BY_CILIUM, delays_labels
 from portkey_migrate.inspection.network.route_addresses import readable
-from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 from portkey_migrate.traffic.ip_blocks import Cut, admit, describe, read_cuts
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
@@ -58,13 +50,13 @@ def target_enforces_policies(context: Context) -> CheckResult:
     if on_talos.program == CILIUM:
         results += _labels_in_cilium(context, own, of_callers)
     return worst_of(
-        results, ok(f"{on_talos.program} {'runs' if talos_runs(context) else 'will run'} on Talos", value=0, threshold=0, cluster="target")
+        results, ok(f"{on_talos.program} {'runs' if context.can_ask_talos else 'will run'} on Talos", value=0, threshold=0, cluster="target")
     )
 
 
 def _policies_of_new_stand_ins(context: Context) -> Iterator[tuple[str, list[str]]]:
     """The other apps to which this move opens a way from Talos, with their policies. K3s admits the entrance, so only Talos can refuse a caller."""
-    is_ahead = talos_runs(context) and inventory_of(context).has_relays and not context.migration.reached(context.subject, "prepared")
+    is_ahead = context.can_ask_talos and inventory_of(context).has_relays and not context.migration.reached(context.subject, "prepared")
     for stand_in in read_stand_ins(context) if is_ahead else ():
         refs = (ref for ref in stand_in.objects if ref.kind == "NetworkPolicy" and not stand_in.problem)
         new = (
@@ -78,11 +70,11 @@ def _policies_of_new_stand_ins(context: Context) -> Iterator[tuple[str, list[str
 def _policies_of_callers(context: Context) -> list[str]:
     """NAMESPACE/NAME of the policies that let Pods call a relay of the app only while it has the labels of its workload."""
     relays = inventory_of(context).relays
-    policies = readable(context, "source", "NetworkPolicy") if relays and talos_runs(context) else ()
+    policies = readable(context, "source", "NetworkPolicy") if relays and context.can_ask_talos else ()
     return [name_of(policy) for policy in policies or () if any(allows_calls_by_labels(policy, relay.namespace, relay.labels) for relay in relays)]
 
 
-def _without_enforcement(context: Context, own: Sequence[Manifest], of_stand_ins: dict[str, list[str]]) -> CheckResult:
+def _without_enforcement(context: Context, own: Sequence[Object], of_stand_ins: dict[str, list[str]]) -> CheckResult:
     def loss(subject: str, names: Sequence[str]) -> CheckResult:
         """The finding for one app. All apps behind relays get the same message, which lists them, so that it is printed once."""
         named = names if subject == context.subject else [*chain.from_iterable(of_stand_ins.values())]
@@ -91,7 +83,7 @@ def _without_enforcement(context: Context, own: Sequence[Manifest], of_stand_ins
             what += f". This move lets Pods on Talos call {listed([*of_stand_ins])} through a relay"
         return report(context, "policies", names, what, _INSTALL, subject=subject, value=len(names), threshold=0, cluster="target")
 
-    if not context.has_target and context.plan.all_at_once is None:
+    if context.can_ask_talos_later:
         return skip("Talos does not exist yet", cluster="target")
     if not enforcement_on_k3s(context).program:
         return ok("neither cluster enforces NetworkPolicies", value=0, threshold=0, cluster="both")
@@ -103,8 +95,8 @@ def _without_enforcement(context: Context, own: Sequence[Manifest], of_stand_ins
 
 def _cut_off(context: Context, cuts: Sequence[Cut]) -> CheckResult:
     """The rules of Cilium's own policies are not evaluated, so beside one of them the loss is not certain."""
-    of_cilium: list[Manifest] = []
-    for kind in _KINDS_OF_CILIUM if talos_runs(context) else ():
+    of_cilium: list[Object] = []
+    for kind in _KINDS_OF_CILIUM if context.can_ask_talos else ():
         of_cilium += readable(context, "target", kind) or ()
     fix = [*admit(context, cuts)]
     if all(any(_may_admit(policy, cut) for policy in of_cilium) for cut in cuts):
@@ -114,12 +106,12 @@ def _cut_off(context: Context, cuts: Sequence[Cut]) -> CheckResult:
     return report(context, "policy-peers", policies, describe(cuts), fix, cluster="target")
 
 
-def _may_admit(policy: Manifest, cut: Cut) -> bool:
+def _may_admit(policy: Object, cut: Cut) -> bool:
     specs = (spec for spec in policy.get("specs") or [policy.get("spec") or {}] if "nodeSelector" not in spec)
     return policy["metadata"].get("namespace") in (None, "", cut.rule.policy.namespace) and any(spec.get(cut.rule.direction) for spec in specs)
 
 
-def _labels_in_cilium(context: Context, own: Sequence[Manifest], of_callers: Sequence[str]) -> Iterator[CheckResult]:
+def _labels_in_cilium(context: Context, own: Sequence[Object], of_callers: Sequence[str]) -> Iterator[CheckResult]:
     if of_callers and delays_labels(context, "target"):
         what = f"in a rollback, Cilium can cut off the callers with {listed(of_callers)} for 35 s, until it has seen the new labels of the relay"
         yield warn(what, "give the chart of Cilium the value `extraConfig: {identity-max-jitter: 0s}`, and restart its Pods", cluster="target")

@@ -23,7 +23,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.deployers import INSTANCE
-from portkey_migrate.inspection.assignment.objects import annotations_of, labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.assignment.references import secret_made_by
 from portkey_migrate.inspection.network.route_addresses import GATEWAY, TRAEFIK, is_served_by_cilium, readable, route_servers
@@ -148,6 +148,7 @@ _LEAVE = "or add the route to the app's `leave-behind` in phases/apps.yaml"
     real_case="test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users",
     needs_target=False,
     sources="facts/traefik#the-default-certificate",
+    settled_by=("time",),
 )
 def routes_are_served(context: Context) -> CheckResult:
     """Talos has each IngressClass, Gateway and listener that a route of the app names, and Traefik's default certificate if it needs one."""
@@ -174,9 +175,7 @@ def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) 
     without_cilium = {host.served_by for host in hosts if _lacks_cilium(context, host.served_by)}
     needed = dict.fromkeys(host.served_by for host in hosts if host.served_by not in brought - without_cilium)
     # With both clusters running, this check sees Talos itself before the app moves.
-    if context.plan.all_at_once is not None and (
-        lost := [server for server in needed if server in without_cilium or _cannot_arrive(context, server)]
-    ):
+    if context.plan.moves_at_once and (lost := [server for server in needed if server in without_cilium or _cannot_arrive(context, server)]):
         what = f"the routes of the app need {listed([*map(_named, lost)])}, which the plan does not give to Talos"
         tasks = listed([f"install-{ObjectKey.parse(server).name}" for server in lost])
         fix = f"install that with a task of the plan, named {tasks}, before the apps start on Talos"
@@ -235,8 +234,8 @@ def _brought_by_tasks(context: Context) -> Iterator[str]:
             yield f"IngressClass//{name}"
         elif installation.origin:
             for found in readable(context, "source", "IngressClass") or ():
-                if installation.release == (annotations_of(found).get("meta.helm.sh/release-name") or labels_of(found).get(INSTANCE)):
-                    yield f"IngressClass//{found['metadata']['name']}"
+                if installation.release == (ObjectMeta(found).annotations.get("meta.helm.sh/release-name") or ObjectMeta(found).labels.get(INSTANCE)):
+                    yield f"IngressClass//{ObjectMeta(found).name}"
 
 
 def _missing(context: Context, host: Host) -> Iterator[tuple[str, str]]:
@@ -273,7 +272,7 @@ def _default_certificate(context: Context, hosts: tuple[Host, ...]) -> Iterator[
 def _default_store(context: Context, side: str) -> str | None:
     """None: it cannot be read. The comparison of the answers shows a wrong certificate all the same."""
     lists = [readable(context, side, f"TLSStore.{group}") for group in TRAEFIK_GROUPS]
-    stores = (store for stores in lists for store in stores or () if store["metadata"]["name"] == "default" and store.get("spec"))
+    stores = (store for stores in lists for store in stores or () if ObjectMeta(store).name == "default" and store.get("spec"))
     return next((f"TLSStore {value_at(store, 'metadata.namespace')}/default" for store in stores), None if None in lists else "")
 
 

@@ -12,11 +12,10 @@ from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import App, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.reading import read_assignment
-from portkey_migrate.inspection.workloads.single_programs import is_tunnel
+from portkey_migrate.inspection.workloads.known_programs import is_tunnel
 
 _CONTROLLERS = ("traefik", "ingress-nginx", "nginx-ingress", "haproxy-ingress", "envoy", "contour")
 _CASE = "test_own_cluster.py::test_no_user_behind_a_tunnel_gets_404"
@@ -50,12 +49,12 @@ def _is_of_a_controller(service: ObjectKey, assignment: Assignment) -> bool:
     return bool(ports & {80, 443}) and any(service in assignment.companions_of(key) for key in controllers)
 
 
-@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES, settled_by=("time",))
 def tunnel_reaches_all_routes(context: Context) -> CheckResult:
     """If the app sends requests to the ingress controller, as a tunnel does, each app with a route is at least `prepared`."""
     app = cast("App", context.app)
     assignment = read_assignment(context, app)
-    way = way_to_the_ingress(assignment.apps[app.name], assignment) if app.strategy == ROLLING else None
+    way = way_to_the_ingress(assignment.apps[app.name], assignment) if app.moves_alone else None
     if way is None:
         return skip("the app needs no route of another one", cluster="source")
     # Until the tunnel is prepared, the check counts on what the plan does before its move.
@@ -80,7 +79,7 @@ def no_tunnel_needs_the_app(context: Context) -> CheckResult:
     """Before a rollback removes the routes of an app from Talos: no tunnel runs there that sends users to the ingress controller."""
     name = context.subject.removeprefix("app/")
     moved = [other for other in context.plan.apps if other != name and context.migration.reached(f"app/{other}", "started")]
-    if not moved or context.inventory is None or not context.inventory.hosts or context.inventory.strategy != ROLLING:
+    if not moved or context.inventory is None or not context.inventory.hosts or not context.inventory.moves_alone:
         return skip("no tunnel on Talos can need a route of the app", cluster="source")
     assignment = read_assignment(context, context.app)
     results = []

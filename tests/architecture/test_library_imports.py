@@ -17,7 +17,7 @@ import pytest
 PLACES: dict[str, tuple[str, ...]] = {
     "apprise": ("systems/message_sender.py", "commands/session/notifications.py"),
     "click": ("commands/cli/",),
-    "cronsim": ("apps/volsync.py", "lab/controllers/jobs.py"),
+    "cronsim": ("inspection/storage/schedules.py", "lab/controllers/jobs.py"),
     "cryptography": (
         "journal/age_passphrase.py",
         "systems/kube/certificates.py",

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.commands.rehearsal import sampling
 from portkey_migrate.systems.kube.http_client import HttpClient
 from portkey_migrate.systems.local.real import RealTransport
 from tests.e2e import durations, programs, selection
@@ -24,6 +23,7 @@ from tests.e2e.site.network import COMPUTER, Site, is_private_network
 from tests.e2e.site.talos_machine import TalosMachine
 from tests.homes.conftest import CASES
 from tests.support.loaded_home import LoadedHome
+from tests.support.samples import sample_from_environment
 
 RUN_ENDS = pytest.StashKey()
 HOME_ENDS = pytest.StashKey()
@@ -36,7 +36,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "ends_home: the test runs last in its shared home, and no other can use that afterwards")
     config.addinivalue_line("markers", "for_releases: the test runs only with RELEASE=1, or if its file is named")
     # A sample runs beside other suites, and a release repeats more.
-    if sampling.sample_from_environment().is_complete and not selection.IS_RELEASE:
+    if sample_from_environment().is_complete and not selection.IS_RELEASE:
         config.pluginmanager.register(durations.Recorder())
 
 
@@ -49,7 +49,7 @@ def _is_at_its_stage(item):
 def pytest_collection_modifyitems(config, items):
     named_files = {Path(argument.partition("::")[0]).resolve() for argument in config.args}
     items[:] = selection.wanted(filter(_is_at_its_stage, items), named_files)
-    items[:] = selection.ordered(selection.sampled(items, sampling.sample_from_environment(), durations.read()))
+    items[:] = selection.ordered(selection.sampled(items, sample_from_environment(), durations.read()))
     for item in items:
         if Path(__file__).parent in item.path.parents:
             item.add_marker(pytest.mark.world("subprocess", "sleep", "network"))

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from tests.homes.machines import agent
 from tests.homes.remedies import fix_of, with_pods
 from tests.support import longhorn_homes
@@ -109,7 +109,7 @@ def test_app_from_git_gets_a_label_in_place_of_the_name_of_its_machine(load):
     (said,) = obstacles(home)
     assert "label node porch stands-for-porch=true" in said
     assert 'Deployment player and CronJob player-tidy with: nodeSelector: { stands-for-porch: "true" }' in said
-    labels_of(node(home, "porch"))["stands-for-porch"] = "true"
+    ObjectMeta(node(home, "porch")).labels["stands-for-porch"] = "true"
     for key in (("Deployment", "player", "player"), ("CronJob", "player", "player-tidy")):
         home.k3s.put(with_pods(home.k3s.objects[key], nodeSelector={"stands-for-porch": "true"}))
     assert (obstacles(home), can_finish(home), home.plan.node_names) == ([], True, {})

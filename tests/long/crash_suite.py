@@ -31,6 +31,7 @@ from portkey_migrate.moves import registry
 from tests.long import lost_computer
 from tests.long.seed_suite import SUBJECTS
 from tests.long.suite import Outcome, exit_status, outcomes
+from tests.support.samples import sample_from_environment
 
 SAMPLE_SIZES = {"rollback_at": 2, "scenario": 8}
 MIN_POINTS = {"stateless": 20, "handover": 60, RELOCATE: 100}
@@ -74,7 +75,7 @@ def entry_checks_of(method: str) -> set[str]:
 
     method_definition = METHODS[method]
     life = kinds.lifecycle_of(method_definition, App("n", method, (), 0.0, 0.0))
-    return {check.id for state in life.states for check in registry.applicable_checks(life.checks_before(state), method_definition.guarantee.data)}
+    return {check.id for state in life.states for check in registry.applicable_checks(life.checks_before(state), [method_definition.guarantee.data])}
 
 
 def recipe_checks(method: str) -> set[str]:
@@ -316,7 +317,7 @@ def main(argv: list[str]) -> int:
     names = arguments.pop("subjects") or (*SUBJECTS, *(RELOCATIONS if is_for_all else ()))
     plan = load_plan(paths.home(None))
     methods = {subject: plan.apps[subject.partition("/")[2]].method for subject in names if subject not in RELOCATIONS}
-    seed, world, sample = arguments.pop("seed"), arguments.pop("world"), sampling.sample_from_environment()
+    seed, world, sample = arguments.pop("seed"), arguments.pop("world"), sample_from_environment()
     chosen = arguments.pop("lose_computer")
     losses = [Trial("", "lose_computer", way, seed, sample=sample) for way in ([chosen] if chosen else () if argv else lost_computer.WAYS)]
     rollback_at = arguments.pop("rollback_at") if arguments["fault"] else None

@@ -27,6 +27,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import registry
 from tests.long.suite import Outcome, exit_status, outcomes
+from tests.support.samples import sample_from_environment
 
 SEEDS = range(1, 21)
 SEEDS_OF_A_RUN = 5
@@ -163,7 +164,7 @@ def _summary(document: dict[str, Any]) -> str:
 
 
 def main(argv: list[str]) -> int:
-    jobs = [_trial(argv)] if argv else trials(sampling.sample_from_environment())
+    jobs = [_trial(argv)] if argv else trials(sample_from_environment())
     failed = [outcome for outcome in outcomes(run_trial, jobs) if outcome.errors]
     sys.stdout.write(f"{len(jobs) - len(failed)} of {len(jobs)} rehearsals of machines are as expected\n")
     return 1 if failed else 0

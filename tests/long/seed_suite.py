@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.commands.cli import paths
-from portkey_migrate.commands.rehearsal import sampling
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from tests.long.suite import Outcome, exit_status, outcomes
+from tests.support.samples import sample_from_environment
 
 SEEDS = range(1, 51)
 SAMPLE = 4  # rehearsals, spread over the apps
@@ -69,7 +69,7 @@ def main(argv: list[str]) -> int:
     first, _, last = (argv[0] if argv else f"{SEEDS[0]}-{SEEDS[-1]}").partition("-")
     jobs = [(subject, seed) for subject in argv[1:] or SUBJECTS for seed in range(int(first), int(last or first) + 1)]
     if not argv:
-        jobs = sampling.sample_from_environment().choose(jobs, SAMPLE, "rehearsals", kind=lambda job: job[0])
+        jobs = sample_from_environment().choose(jobs, SAMPLE, "rehearsals", kind=lambda job: job[0])
     failed = [outcome for outcome in outcomes(run_one, jobs) if outcome.errors]
     sys.stdout.write(f"{len(jobs) - len(failed)} of {len(jobs)} rehearsals are clean\n")
     return 1 if failed else 0

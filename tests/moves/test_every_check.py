@@ -206,7 +206,7 @@ def test_each_check_has_a_fault() -> None:
 
 
 def test_entry_checks_depend_on_what_the_method_does_with_data() -> None:
-    without_data, with_data = ({check.id for check in applicable_checks(PREPARATION, data)} for data in ("none", "same-volume"))
+    without_data, with_data = ({check.id for check in applicable_checks(PREPARATION, [data])} for data in ("none", "same-volume"))
     assert without_data - with_data == {"app-keeps-no-data", "k3s-does-not-deploy-the-app"}
     assert "claim-is-bound" in with_data - without_data
 

@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.workloads.running_app import app_keeps_no_data
+from portkey_migrate.commands.session.inventory import overview
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
@@ -18,7 +19,6 @@ from portkey_migrate.moves import methods
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.planning.home import Home, warnings
 from portkey_migrate.planning.k3s.contents import Contents
-from portkey_migrate.planning.k3s.overview import overview
 from tests.support.fake_cluster import FakeCluster
 from tests.support.homes import answer, write
 from tests.support.journals import EMPTY_PLAN

@@ -10,7 +10,7 @@ from portkey_migrate.commands.session import init
 from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.model import Ref
 from portkey_migrate.inspection.platform.shared_deployers import waiting_for
-from portkey_migrate.moves.checks.prerequisites import CHECKS_NEEDING_A_COMMIT
+from portkey_migrate.moves.registry import CHECKS
 from portkey_migrate.planning.files.commits import needed_commits
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues
@@ -248,4 +248,5 @@ def test_one_run_names_all_commits_and_the_first_phase_waits_for_them(tmp_path):
         assert words in commit
     ready = {item.subject for row in plan_of(home, tmp_path).phases[0].items for item in row}
     assert ready >= {"task/argocd-tolerates-a-pause", "task/source-renders-retain"}
-    assert {commit.check for commit in needed_commits(home) if commit.task} == {*CHECKS_NEEDING_A_COMMIT}
+    announced = {check.id for check in CHECKS.values() if check.for_tasks and "commit" in check.settled_by}
+    assert {commit.check for commit in needed_commits(home) if commit.task} == announced

@@ -8,8 +8,8 @@ import pytest
 from portkey_migrate.commands.report.drawing.formats import render
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.inventory import InventoryPage
+from portkey_migrate.commands.session.inventory import overview
 from portkey_migrate.core.model import Selector
-from portkey_migrate.planning.k3s.overview import overview
 from tests.commands.report.golden_files import check_golden
 from tests.support.lab_operator import canary, lab_operator
 from tests.support.manifests import assigned, claim, ingress, manifest, plan, website, workload

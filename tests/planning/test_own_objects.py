@@ -7,7 +7,7 @@ import pytest
 
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.session import init
-from portkey_migrate.moves.finish.not_copied import left_behind
+from portkey_migrate.moves.finish.losses import left_behind
 from portkey_migrate.planning.home import describe
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from portkey_migrate.core.model.versions import VERSIONS
+from portkey_migrate.core.model.known_products import VERSIONS
 from portkey_migrate.planning.files.files import migration
 from portkey_migrate.planning.platform import installs
 from tests.support.homes import home_with_objects

@@ -18,7 +18,7 @@ from portkey_migrate.core.ports import Attended, CommandResult, Ports
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.kinds import lifecycle
-from portkey_migrate.moves.readiness.blockers import stranded_apps
+from portkey_migrate.moves.readiness.look_ahead import LookAhead
 from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.systems.settings import Settings
 from tests.support.fake_clock import FakeClock
@@ -142,7 +142,7 @@ class Console:
         killed = True
         try:
             journal.seed(plan, lifecycle)
-            subjects = Subjects(plan, journal, lambda: ({"commands": commands, **self.clusters}, {}), ports, stranded_apps=stranded_apps)
+            subjects = Subjects(plan, journal, lambda: ({"commands": commands, **self.clusters}, {}), ports, look_ahead=LookAhead)
             result = command(Transitions(subjects, self.events.append))
         except MigrateError as error:
             result, killed = error, False  # type: ignore[assignment]  # a test compares both

@@ -18,7 +18,7 @@ from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import kinds, methods, registry
 from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.kinds import lifecycle
-from portkey_migrate.moves.readiness.blockers import stranded_apps
+from portkey_migrate.moves.readiness.look_ahead import LookAhead
 from portkey_migrate.moves.subjects.subjects import Subjects
 from tests.support import toy_system
 from tests.support.fake_clock import FakeClock
@@ -80,7 +80,7 @@ class Harness:
         journal = Journal.open(self.folder, world="lab:toy", clock=self.clock, ids=Ids())
         try:
             journal.seed(self.plan, lifecycle)
-            subjects = Subjects(self.plan, journal, lambda: (dict.fromkeys(self.sides, self.toy), {}), self.ports(), stranded_apps=stranded_apps)
+            subjects = Subjects(self.plan, journal, lambda: (dict.fromkeys(self.sides, self.toy), {}), self.ports(), look_ahead=LookAhead)
             transitions = Transitions(subjects, lambda _: None, rehearsal=True)
             return command(transitions)
         except toy_system.Killed:

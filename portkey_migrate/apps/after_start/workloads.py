@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, AppInventory, Inventory, Member, value_at
 from portkey_migrate.core.model.plan import AfterStart
-from portkey_migrate.inspection.workloads.live_entries import live_entries
+from portkey_migrate.inspection.workloads.in_containers import live_entries
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 Pod = Mapping[str, Any]

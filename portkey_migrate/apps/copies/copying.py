@@ -191,13 +191,14 @@ def _without_folders(volumes: Sequence[Mapping[str, Any]], folders: Collection[s
     real_case="test_shared_kustomization.py::test_apps_of_one_kustomization_move_and_roll_back_in_mixed_order",
     needs_target=False,
     sources="facts/kubernetes#discovery",
+    settled_by=("time",),
 )
 def kinds_are_served(context: Context) -> CheckResult:
     """The target serves each custom resource that the move creates, in the version in which K3s has it."""
     examples = {name.partition("/")[0]: name for name in reversed(list(_created_objects(context)))}
     custom = sorted(kind for kind in examples if not is_kubernetes_group(group_and_kind(kind)[0]))
     if not context.has_target:
-        if context.plan.all_at_once is None or not custom:
+        if not context.plan.moves_at_once or not custom:
             return skip("the target does not exist yet", cluster="target")
         tasks = tasks_before(context, context.subject)
         if unplanned := [kind for kind in custom if not task_for_kind(tasks, kind)]:

@@ -17,10 +17,10 @@ from typing import Any
 from portkey_migrate.apps.earlier_releases.field_paths import ABSENT, deletion, places_of, starts_of, text_of, value_in
 from portkey_migrate.core.cluster.managed_fields import OUR_MANAGER, Path, as_fields, entries_of, paths_in
 from portkey_migrate.core.cluster.names import LAST_APPLIED, MADE_BY
+from portkey_migrate.inspection.assignment.objects import Object
 
-Manifest = Mapping[str, Any]
 #: Sends a JSON patch as a dry run, and returns the resulting object. None: the API server refuses the patch.
-DryRun = Callable[[list[dict[str, Any]]], Manifest | None]
+DryRun = Callable[[list[dict[str, Any]]], Object | None]
 
 _PREFIX = "portkey-migrate.io/"
 _LAST_APPLIED_PATH = ("f:metadata", "f:annotations", f"f:{LAST_APPLIED}")
@@ -65,7 +65,7 @@ class Leftover:
 
 @dataclass(frozen=True)
 class Repair:
-    managers: list[Manifest] | None  # the new `metadata.managedFields`; None: they are right already
+    managers: list[Object] | None  # the new `metadata.managedFields`; None: they are right already
     leftovers: list[Leftover]  # in an order in which each deletion leaves the indexes of the next ones as they are
 
 
@@ -74,7 +74,7 @@ def _matches(path: Path, patterns: Iterable[str]) -> bool:
     return any(fnmatchcase(name, pattern) for pattern in patterns)
 
 
-def _paths_of(entries: Iterable[Manifest]) -> set[Path]:
+def _paths_of(entries: Iterable[Object]) -> set[Path]:
     """The API server stores `stringData` as `data`."""
     paths = (path for entry in entries for path in paths_in(entry.get("fieldsV1") or {}))
     return {("f:data", *path[1:]) if path[0] == "f:stringData" else path for path in paths}
@@ -85,10 +85,10 @@ class ManagedObject:
     """An object with its field managers."""
 
     kind: str
-    manifest: Manifest
+    manifest: Object
 
     @property
-    def _entries(self) -> Sequence[Manifest]:
+    def _entries(self) -> Sequence[Object]:
         return entries_of(self.manifest)
 
     @property
@@ -96,7 +96,7 @@ class ManagedObject:
         return self.manifest["metadata"].get("annotations") or {}
 
     @cached_property
-    def _own_entries(self) -> list[Manifest]:
+    def _own_entries(self) -> list[Object]:
         return [entry for entry in self._entries if entry.get("manager") == OUR_MANAGER and entry.get("subresource") != "status"]
 
     @cached_property
@@ -129,17 +129,17 @@ class ManagedObject:
         return self.is_copy and any(self._is_applied(path) or not self.has_deployer for path in content)
 
     @cached_property
-    def _server_side(self) -> list[Manifest]:
+    def _server_side(self) -> list[Object]:
         applied = (entry for entry in self._entries if entry.get("manager") in _DEPLOYERS and entry.get("operation") == "Apply")
         return [entry for entry in applied if _paths_of([entry]) != {_LABEL_OF_HELM}]
 
     @cached_property
-    def _client_side(self) -> Manifest | None:
+    def _client_side(self) -> Object | None:
         """The entry of the deployer that keeps its manifest in an annotation. It gets only the fields that an apply has changed."""
         return next((entry for entry in self._entries if entry.get("manager") in _DEPLOYERS and _LAST_APPLIED_PATH in _paths_of([entry])), None)
 
     @cached_property
-    def _last_applied(self) -> Manifest:
+    def _last_applied(self) -> Object:
         with suppress(KeyError, ValueError, TypeError):
             manifest = {**json.loads(self._annotations[LAST_APPLIED])}
             return {**manifest, "data": {**(manifest.get("data") or {}), **manifest["stringData"]}} if manifest.get("stringData") else manifest
@@ -215,8 +215,8 @@ class ManagedObject:
         kept |= {path for path in self.taken if self._is_in_no_manifest(path) and not self._is_applied(path)}
         return Repair(None if kept >= self.taken - self._keys_without_a_manager else self._managers_with(kept | self._marks), leftovers)
 
-    def _managers_with(self, kept: set[Path]) -> list[Manifest]:
-        entries: list[Manifest] = []
+    def _managers_with(self, kept: set[Path]) -> list[Object]:
+        entries: list[Object] = []
         for entry in self._entries:
             paths = set(paths_in(entry.get("fieldsV1") or {}))
             if entry in self._own_entries:

@@ -20,7 +20,7 @@ from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Ref, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, skip
-from portkey_migrate.core.model.tasks import GIT_TAKES_OVER, ROLLING, CopiedObjects
+from portkey_migrate.core.model.tasks import GIT_TAKES_OVER, CopiedObjects
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 
@@ -104,7 +104,7 @@ def git_deploys_the_folder(context: Context) -> CheckResult:
 def git_does_not_deploy_the_app(context: Context) -> CheckResult:
     """Before the objects and the fence of an app are deleted on Talos, GitOps there would not create the app again."""
     inventory = inventory_of(context)
-    if inventory.installed or inventory.strategy != ROLLING or not context.has_target:
+    if inventory.installed or not inventory.moves_alone or not context.has_target:
         return skip("the rollback deletes no workload on Talos", cluster="target")
     return clusters_of(inventory.platforms)[1].gitops.has_let_go(context)
 

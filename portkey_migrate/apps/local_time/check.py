@@ -22,8 +22,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.time_zones import is_utc, zone_file
 from portkey_migrate.inspection.storage.schedules import scheduled_runs
-from portkey_migrate.inspection.workloads.in_containers import run_in
-from portkey_migrate.inspection.workloads.live_entries import live_entries
+from portkey_migrate.inspection.workloads.in_containers import live_entries, run_in
 
 _LOSS = "local-time"
 _IN_EACH_HOUR = re.compile(r"@hourly|@every\s.*|\S+(\s+[*?](/1)?){4}")
@@ -32,9 +31,7 @@ _RULE = re.compile(r"([A-Z]{3,}|<[+-]\d+>)-?\d[\w<>+\-:,./]*")
 
 
 @check(
-    real_case="test_local_time.py::test_git_gets_the_printed_lines",
-    needs_target=False,
-    sources="facts/kubernetes#time-zones",
+    real_case="test_local_time.py::test_git_gets_the_printed_lines", needs_target=False, sources="facts/kubernetes#time-zones", settled_by=("commit",)
 )
 def local_time_is_kept(context: Context) -> CheckResult:
     """CronJobs, and Pods that mount the time zone of their node, have the same local time on Talos as on K3s."""

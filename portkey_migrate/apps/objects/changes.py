@@ -19,7 +19,6 @@ from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
-from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
@@ -40,7 +39,7 @@ def changes_since_prepared(context: Context) -> list[str]:
     assignment = read_assignment(context, context.app)
     assigned, known = assignment.apps[context.app.name], {*inventory.owned, *inventory.shared, *inventory.objects}
     # All at once, the objects that are known by now are copied later, as K3s has them at its end.
-    has_copies = inventory.strategy != ALL_AT_ONCE and context.has_target
+    has_copies = inventory.moves_alone and context.has_target
     added = [key for key in (*assigned.owned, *assigned.shared) if str(key) not in known and _would_move(key)]
     changes = [f"{key} was added" for key in added if not has_copies or key.kind in _NEED_STEPS or _lacks(context, key)]
     for key, version in ((ObjectKey.parse(name), version) for name, version in inventory.versions):

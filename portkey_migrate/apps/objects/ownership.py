@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from http import HTTPStatus
-from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.managed_fields import MANAGERS, Entry, entries_of_others, has_fields_to_return, returned_managers
@@ -20,11 +19,10 @@ from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
 from portkey_migrate.inspection.assignment.deployers import deployer_of
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.earlier_releases.metadata import annotations_left_out
 from portkey_migrate.inspection.objects.metadata import Until, late_metadata
 from portkey_migrate.systems.kube import kube_of, ownership, template
-
-Object = Mapping[str, Any]
 
 #: As `ReturnFields.like`: the fields get no manager, so whoever applies the object next has no conflict, and removes none of them.
 NOBODY = ""

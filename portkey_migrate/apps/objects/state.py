@@ -31,7 +31,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import digest_of, listed
 from portkey_migrate.inspection.assignment.deployers import INSTANCE
 from portkey_migrate.inspection.assignment.external import written_destinations
-from portkey_migrate.inspection.assignment.objects import CLAIM, Object, labels_of
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.assignment.references import needs_of_pods
 from portkey_migrate.inspection.network.network_policies import applies_to, digest_of_rules, is_other_policy, rules_of
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
@@ -67,7 +67,7 @@ class AppOnCluster:
             if kind in self.unread:
                 continue
             try:
-                out |= {ObjectKey(kind, namespace, found["metadata"]["name"]): found for found in self.context.list(self.side, kind, namespace)}
+                out |= {ObjectKey(kind, namespace, ObjectMeta(found).name): found for found in self.context.list(self.side, kind, namespace)}
             except NotServed:
                 continue
             except Unreachable as error:
@@ -153,10 +153,10 @@ class AppOnCluster:
                 nodes = {**(pods.get("nodeSelector") or {}), STOPPED_LABEL: ""}
                 rest = {**pods, "nodeSelector": nodes, "initContainers": [], "containers": [{**container, "image": ""} for container in containers]}
                 yield key, digest_of([rest, value_at(found, "spec.schedule")])
-        releases = {labels_of(found).get(INSTANCE) for found in self.own.values()} - {None}
+        releases = {ObjectMeta(found).labels.get(INSTANCE) for found in self.own.values()} - {None}
         for key, found in self.others.items():
             claims = sorted(claim.name for claim in self.used_by({key: found}, CLAIM) if "/".join(claim[1:]) in self.inventory.own_claims)
-            if (claims and is_on(found)) or labels_of(found).get(INSTANCE) in releases:
+            if (claims and is_on(found)) or ObjectMeta(found).labels.get(INSTANCE) in releases:
                 yield key, f"mounts claim {listed(claims)}" if claims else "belongs to the release of the app"
 
 
@@ -176,7 +176,7 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     keys = {*map(ObjectKey.parse, (*inventory.owned, *inventory.shared, *(f"Secret/{name}" for name in inventory.secrets)))}
     # What Talos gets later, such as the Secret for its own backups, differs on purpose. So do the records of Helm.
     on_talos = target.objects(*sorted({key.kind for key in keys if key.kind in SETTINGS or is_other_policy(key.kind)}))
-    named = [key for key, found in on_talos.items() if key in keys and labels_of(found).get("owner") != "helm"]
+    named = [key for key, found in on_talos.items() if key in keys and ObjectMeta(found).labels.get("owner") != "helm"]
     named += [ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes if inventory.has_relays]
     named += [key for key, service in source.objects("Service").items() if key in keys and not value_at(service, "spec.selector")]
     states = {app.side: app.state(named) for app in (source, target)}

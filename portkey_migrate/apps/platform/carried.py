@@ -18,7 +18,7 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, warn, wor
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of, labels_of, short_kind
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.platform.provided import task_for_method
@@ -64,6 +64,7 @@ def release_overrides(tasks: Iterable[Task], helm_release: Object) -> dict[str, 
     real_case="test_platform.py::test_talos_gets_the_values_and_settings_of_k3s",
     needs_target=False,
     sources="facts/certificates-and-secrets#certificates, facts/certificates-and-secrets#secrets-in-git",
+    settled_by=("time",),
 )
 def settings_are_on_target(context: Context) -> CheckResult:
     """Talos has the app's ClusterIssuers, ClusterSecretStores, sealing keys and originals of mirrors, and the Services of an installed app."""
@@ -135,7 +136,7 @@ def _settings(context: Context) -> CheckResult:
             return warn(f"the app needs {listed(unplanned)} on Talos", "unless a chart brings it, add it to `copies` of a task", cluster="target")
         return ok("the plan copies the settings that the app names", cluster="target")
     lists = {key.kind: readable(context, "target", key.kind) for key in needed}
-    there = {(kind, manifest["metadata"]["name"]) for kind, manifests in lists.items() for manifest in manifests or ()}
+    there = {(kind, ObjectMeta(manifest).name) for kind, manifests in lists.items() for manifest in manifests or ()}
     if missing := sorted(str(key).replace("//", "/") for key in needed if lists[key.kind] is not None and (key.kind, key.name) not in there):
         fix = Fix("run a task that has it in `copies`, or create it on Talos. To do without it, add it to `leave-behind.objects`")
         if (task := task_for_method([*context.plan.tasks.values()], GITOPS_KEYS)) and all(name.startswith("Secret/") for name in missing):
@@ -163,9 +164,9 @@ def _named_settings(keys: Iterable[ObjectKey], assignment: Assignment) -> Iterat
     objects, source_of = assignment.objects, assignment.deployers.source_of
     for key in (key for key in keys if key in objects):
         named = [other for other in assignment.companions_of(key) if other.kind in (CLUSTER_ISSUER, SECRET_STORE)]
-        named.append(ObjectKey(CLUSTER_ISSUER, "", annotations_of(objects[key]).get("cert-manager.io/cluster-issuer", "")))
+        named.append(ObjectKey(CLUSTER_ISSUER, "", ObjectMeta(objects[key]).annotations.get("cert-manager.io/cluster-issuer", "")))
         if short_kind(key) == "SealedSecret":
-            named += (secret for secret in assignment.index.of_kind("Secret") if SEALING_KEY in labels_of(objects[secret]))
+            named += (secret for secret in assignment.index.of_kind("Secret") if SEALING_KEY in ObjectMeta(objects[secret]).labels)
         for setting in named:
             if setting in objects and assignment.places[setting].assignment != "left-behind":
                 deployer = source_of(setting)

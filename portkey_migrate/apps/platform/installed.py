@@ -14,7 +14,7 @@ from portkey_migrate.core.model import Task, flatten, unflatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import IN_THE_PLAN, Words
 from portkey_migrate.core.plan.secrets import looks_secret
-from portkey_migrate.inspection.assignment.objects import Object, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
@@ -95,4 +95,8 @@ def planned_profiles(tasks: Sequence[Task], home: str) -> dict[str, str]:
 
 def profiles_of(namespaces: Iterable[Object | None]) -> dict[str, str]:
     """The profile of Pod Security of each of these namespaces that has one."""
-    return {namespace["metadata"]["name"]: labels_of(namespace)[ENFORCE] for namespace in namespaces if namespace and ENFORCE in labels_of(namespace)}
+    return {
+        ObjectMeta(namespace).name: ObjectMeta(namespace).labels[ENFORCE]
+        for namespace in namespaces
+        if namespace and ENFORCE in ObjectMeta(namespace).labels
+    }

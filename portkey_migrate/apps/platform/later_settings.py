@@ -34,7 +34,7 @@ RENEWING_KINDS = ("Certificate", "Issuer.cert-manager.io", CLUSTER_ISSUER, "Secr
 def copies_are_current(context: Context) -> CheckResult:
     """K3s has got no new key and no change of a setting since the task has copied them, and Sealed Secrets has read its keys."""
     task = context.task
-    if task is None or not _run_together(context):
+    if task is None or not context.clusters_run_together:
         return skip("the clusters do not run together", cluster="both")
     if pending := _pending(task, _drifts(task, context), context):
         return block(f"since task {task.name} ran, K3s has got {listed(pending)}", _repeat(task), cluster="both")
@@ -43,7 +43,7 @@ def copies_are_current(context: Context) -> CheckResult:
 
 def settings_that_would_end(context: Context) -> Iterator[CheckResult]:
     """Before K3s ends. A lost key is certain to lose data, because only it decrypts the files in Git."""
-    if not _run_together(context):
+    if not context.clusters_run_together:
         return
     for task in (task for task in context.plan.tasks.values() if context.migration.reached(f"task/{task.name}", "done")):
         drifts = _drifts(task, context)
@@ -56,10 +56,6 @@ def settings_that_would_end(context: Context) -> Iterator[CheckResult]:
             yield _finding(context, [_named(key)], f"{_named(key)} differs from its copy on Talos, which `migrate` does not replace", fix)
     yield from _sealing_keys(context)
     yield from _never_copied(context)
-
-
-def _run_together(context: Context) -> bool:
-    return context.plan.all_at_once is None and context.sides == tuple(CLUSTERS)
 
 
 def _drifts(task: Task, context: Context) -> dict[ObjectKey, Drift]:

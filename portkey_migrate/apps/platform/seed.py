@@ -25,7 +25,7 @@ from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 from portkey_migrate.inspection.assignment.field_managers import managers_of
-from portkey_migrate.inspection.assignment.objects import ObjectIndex, annotations_of, labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectIndex, ObjectMeta
 from portkey_migrate.inspection.objects.object_rules import rule_of
 
 #: Secrets that belong to one cluster.
@@ -164,14 +164,14 @@ def objects_of(task: Task, context: Context) -> list[ObjectKey]:
     """What a task would copy now."""
     if task.method not in _SELECTIONS:
         return [*map(ObjectKey.parse, task.copies)]
-    return [ObjectKey(kind, found["metadata"]["namespace"], found["metadata"]["name"]) for kind, found in _SELECTIONS[task.method](context)]
+    return [ObjectKey(kind, ObjectMeta(found).namespace, ObjectMeta(found).name) for kind, found in _SELECTIONS[task.method](context)]
 
 
 def find(method: str, context: Context) -> CopiedObjects | None:
     """The objects that a task copies. None: the task copies nothing."""
     if method not in _SELECTIONS:
         return None
-    found = tuple(f"{kind}/{one['metadata']['namespace']}/{one['metadata']['name']}" for kind, one in _SELECTIONS[method](context))
+    found = tuple(f"{kind}/{ObjectMeta(one).namespace}/{ObjectMeta(one).name}" for kind, one in _SELECTIONS[method](context))
     if not found:
         raise Blocked(f"{method} finds nothing to copy on the source")
     return CopiedObjects(found)
@@ -191,7 +191,7 @@ def secrets_to_seed(index: ObjectIndex, namespaces: Collection[str]) -> set[Obje
 
 def _is_of_its_cluster(secret: Mapping[str, Any]) -> bool:
     """Whether a Secret is a release of Helm or a token. An index has only its metadata, which lacks its type."""
-    return labels_of(secret).get("owner") == "helm" or "kubernetes.io/service-account.name" in annotations_of(secret)
+    return ObjectMeta(secret).labels.get("owner") == "helm" or "kubernetes.io/service-account.name" in ObjectMeta(secret).annotations
 
 
 def _global_secrets(context: Context) -> _Found:
@@ -202,7 +202,7 @@ def _global_secrets(context: Context) -> _Found:
 def _certificates(context: Context) -> _Found:
     """Certificates from cert-manager, and its account keys at the issuers (facts/certificates-and-secrets#certificates)."""
     secrets = context.list("source", "Secret")
-    namespaces = {_CERT_MANAGER, *(secret["metadata"]["namespace"] for secret in secrets if _WEBHOOK_CA in secret["metadata"].get("annotations", {}))}
+    namespaces = {_CERT_MANAGER, *(ObjectMeta(secret).namespace for secret in secrets if _WEBHOOK_CA in secret["metadata"].get("annotations", {}))}
     for one in secrets:
         is_for_a_renewal = bool(one["metadata"].get("ownerReferences"))
         account_key = one["metadata"].get("namespace") in namespaces and set(one.get("data", {})) == {"tls.key"} and not is_for_a_renewal
@@ -215,8 +215,8 @@ def _ceph_access(context: Context) -> _Found:
     """What Rook needs to connect to an external Ceph cluster (facts/ceph#driver-secrets)."""
     secrets = [secret["metadata"] for secret in context.list("source", "Secret")]
     for namespace in sorted({secret["namespace"] for secret in secrets if secret["name"].startswith(ROOK_CSI_SECRETS)}):
-        yield from (("Secret", secret) for _, secret in _of_namespace(context, namespace) if secret["metadata"]["name"].startswith("rook-"))
-        yield from (("ConfigMap", found) for found in context.list("source", "ConfigMap", namespace) if found["metadata"]["name"] == ROOK_MONITORS)
+        yield from (("Secret", secret) for _, secret in _of_namespace(context, namespace) if ObjectMeta(secret).name.startswith("rook-"))
+        yield from (("ConfigMap", found) for found in context.list("source", "ConfigMap", namespace) if ObjectMeta(found).name == ROOK_MONITORS)
 
 
 def _gitops_keys(context: Context) -> _Found:

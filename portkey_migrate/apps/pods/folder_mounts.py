@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from portkey_migrate.apps.pods.helper_pods import with_claims
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.model import AppInventory, Fields, Volume, value_at
-
-Manifest = Mapping[str, Any]
+from portkey_migrate.inspection.assignment.objects import Object
 
 
 class _Part(NamedTuple):
@@ -19,7 +18,7 @@ class _Part(NamedTuple):
     path: str
 
 
-def mounts_of_claims(kind: str, workload: Manifest | None, namespace: str, inventory: AppInventory | None) -> Fields:
+def mounts_of_claims(kind: str, workload: Object | None, namespace: str, inventory: AppInventory | None) -> Fields:
     """The lists of volumes and containers that change. A folder inside another one becomes a `subPath` in the volume of that one."""
     prefix = f"{WORKLOADS[kind].template}.spec"
     spec = value_at(workload, prefix) or {}
@@ -43,12 +42,12 @@ def _inner_parts(folders: Mapping[str, str], namespace: str, inventory: AppInven
     return parts
 
 
-def _with_sub_paths(container: Manifest, parts: Mapping[str, _Part]) -> Manifest:
+def _with_sub_paths(container: Object, parts: Mapping[str, _Part]) -> Object:
     mounts = [_in_part(mount, parts[mount["name"]]) if mount["name"] in parts else mount for mount in container.get("volumeMounts") or ()]
     return {**container, "volumeMounts": mounts} if mounts else container
 
 
-def _in_part(mount: Manifest, part: _Part) -> Manifest:
+def _in_part(mount: Object, part: _Part) -> Object:
     key = "subPathExpr" if mount.get("subPathExpr") else "subPath"
     return {**mount, "name": part.volume, key: f"{part.path}/{mount[key]}" if mount.get(key) else part.path}
 

@@ -16,7 +16,6 @@ from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, worst_of
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import visible
@@ -53,6 +52,7 @@ def secret_generator_is_quiet(context: Context) -> CheckResult:
     scenario="tls-secret-missing",
     reads=("source",),
     sources="facts/ingress-nginx#tls-to-the-backend, facts/certificates-and-secrets#certificates",
+    settled_by=("time",),
 )
 def tls_secret_is_there(context: Context) -> CheckResult:
     """The TLS Secret of each Ingress has a certificate and a key on the source. A missing Secret blocks only if a controller should create it."""
@@ -71,7 +71,7 @@ def tls_secret_is_there(context: Context) -> CheckResult:
     return ok(f"Secret {', '.join(names)} {has} certificate and key", value="tls.crt, tls.key", threshold="tls.crt, tls.key", cluster="source")
 
 
-@check(scenario="secret-missing", reads=("source",), sources="facts/certificates-and-secrets#external-secrets")
+@check(scenario="secret-missing", reads=("source",), sources="facts/certificates-and-secrets#external-secrets", settled_by=("time",))
 def secrets_are_there(context: Context) -> CheckResult:
     """Every Secret that the members use exists on the source."""
     inventory = inventory_of(context)
@@ -84,15 +84,15 @@ def secrets_are_there(context: Context) -> CheckResult:
     return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)
 
 
-@check(scenario="secret-differs", needs_target=False, sources="facts/certificates-and-secrets#equal-secrets")
+@check(scenario="secret-differs", needs_target=False, sources="facts/certificates-and-secrets#equal-secrets", settled_by=("time",))
 def secrets_are_equal(context: Context) -> CheckResult:
     """Secrets of the app have the same values on both clusters, unless a controller renews them. A generated value can be kept."""
     inventory = inventory_of(context)
     # In one evening, a store can have changed since K3s has ended.
-    read = {*inventory.secrets, *inventory.tls_secrets} if inventory.strategy == ROLLING else {*inventory.generated}
+    read = {*inventory.secrets, *inventory.tls_secrets} if inventory.moves_alone else {*inventory.generated}
     unread = [name.partition("/")[2] for name in inventory.objects if name.startswith("Secret/") and _OF_HELM not in name]
     is_copied = context.migration.reached(context.subject, "prepared")
-    names = sorted({*read, *unread} if inventory.strategy == ROLLING else read)
+    names = sorted({*read, *unread} if inventory.moves_alone else read)
     results = [*_regenerated(context)]
     different = []
     fixes: list[Fix] = []

@@ -7,23 +7,23 @@ from collections.abc import Iterator
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
 from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
 from portkey_migrate.apps.secrets import writers
-from portkey_migrate.apps.secrets.writers import Manifest, Values
+from portkey_migrate.apps.secrets.writers import Values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 
 SEAL_FOR_BOTH = "Seal it with the key of K3s, which lacks the keys that Talos adds"
 
 
-def differing_keys(original: Manifest, copy: Manifest) -> list[str]:
+def differing_keys(original: Object, copy: Object) -> list[str]:
     on_k3s, on_talos = (secret.get("data") or {} for secret in (original, copy))
     return sorted(key for key in {*on_k3s, *on_talos} if on_k3s.get(key) != on_talos.get(key))
 
 
-def make_equal(original: Manifest, copy: Manifest, context: Context) -> Iterator[Fix]:
+def make_equal(original: Object, copy: Object, context: Context) -> Iterator[Fix]:
     key, writer = ObjectKey.of(original), writers.writer_of(original)
     name = f"{key.namespace}/{key.name}"
     is_kept = writers.values_of(original, context) is Values.KEPT
@@ -36,7 +36,7 @@ def make_equal(original: Manifest, copy: Manifest, context: Context) -> Iterator
         yield from _copy_changed_stores(context)
         for side in CLUSTERS:
             for maker in writers.external_secrets_of(key, context, "source"):
-                annotate = ["-n", key.namespace, "annotate", f"externalsecret/{maker['metadata']['name']}"]
+                annotate = ["-n", key.namespace, "annotate", f"externalsecret/{ObjectMeta(maker).name}"]
                 yield from kubectl_lines(context, side, annotate, ["--overwrite", f"force-sync={context.now():%Y%m%d%H%M%S}"])
     else:
         yield Fix(f"unless something on Talos depends on its own values of {name}, replace them with those of K3s:")
@@ -53,9 +53,9 @@ def _copy_changed_stores(context: Context) -> Iterator[Fix]:
             yield Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
 
 
-def _forget_requests(original: Manifest, context: Context) -> Iterator[Fix]:
+def _forget_requests(original: Object, context: Context) -> Iterator[Fix]:
     """cert-manager issues again if the key does not fit its latest request (facts/certificates-and-secrets#certificates)."""
-    key = ObjectKey("Certificate", original["metadata"]["namespace"], annotations_of(original).get(writers.CERTIFICATE_NAME, ""))
+    key = ObjectKey("Certificate", ObjectMeta(original).namespace, ObjectMeta(original).annotations.get(writers.CERTIFICATE_NAME, ""))
     for certificate in readable(context, "target", key.kind) or ():
         if ObjectKey.of(certificate) == key and (revision := value_at(certificate, "status.revision")):
             delete = ["-n", key.namespace, "delete", "--ignore-not-found"]

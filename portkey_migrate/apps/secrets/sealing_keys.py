@@ -16,7 +16,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
-from portkey_migrate.inspection.assignment.objects import Object, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.platform_parts import product_of_image
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.systems.kube import kube_of
@@ -25,7 +25,7 @@ _USUAL_CONTROLLER = Ref("target", "Deployment", "kube-system", "sealed-secrets-c
 
 
 def sealing_keys(context: Context, side: str) -> list[Object]:
-    return [secret for secret in readable(context, side, "Secret") or () if SEALING_KEY in labels_of(secret)]
+    return [secret for secret in readable(context, side, "Secret") or () if SEALING_KEY in ObjectMeta(secret).labels]
 
 
 def controller_on_talos(context: Context) -> Ref | None:
@@ -37,14 +37,14 @@ def controller_on_talos(context: Context) -> Ref | None:
 
 def unread_keys(context: Context) -> list[str]:
     """The names of the keys of K3s that Talos has got after its controller has started. Both times are from the clock of Talos."""
-    names = {key["metadata"]["name"] for key in sealing_keys(context, "source")}
+    names = {ObjectMeta(key).name for key in sealing_keys(context, "source")}
     controller = controller_on_talos(context) if names else None
     if controller is None:
         return []
     pods = (pod for pod in context.pods(controller) if "deletionTimestamp" not in pod["metadata"])
     statuses = (status for pod in pods for status in value_at(pod, "status.containerStatuses") or ())
     starts = [start for status in statuses if (start := value_at(status, "state.running.startedAt"))]
-    copies = (key["metadata"] for key in sealing_keys(context, "target") if key["metadata"]["name"] in names)
+    copies = (key["metadata"] for key in sealing_keys(context, "target") if ObjectMeta(key).name in names)
     return [copy["name"] for copy in copies if copy["namespace"] == controller.namespace and starts and copy["creationTimestamp"] > min(starts)]
 
 

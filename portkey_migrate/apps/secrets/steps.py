@@ -10,7 +10,7 @@ from portkey_migrate.apps.copies.copying import replacing
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of, has_changed_on_talos, was_copied, with_record
 from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
-from portkey_migrate.apps.secrets.writers import Manifest, Values
+from portkey_migrate.apps.secrets.writers import Values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, identifying_fields
 from portkey_migrate.core.errors import Blocked
@@ -18,6 +18,7 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 
 _HELM_REVISION = "helm.sh/release.v1"
@@ -34,7 +35,7 @@ class _OfSecret(Step):
     def ref(self, context: Context) -> Ref:
         return self.key.ref("target")
 
-    def original(self, context: Context) -> Manifest:
+    def original(self, context: Context) -> Object:
         found = context.get(self.key.ref("source")).object
         if found is None:
             raise Blocked(f"Secret {self.namespace}/{self.secret} is not on the source", check="secrets-are-there")
@@ -59,7 +60,7 @@ class CopySecret(_OfSecret):
             return {}
         return self.if_different(original, observed.object, context)
 
-    def if_different(self, original: Manifest, copy: Manifest, context: Context) -> Fields:
+    def if_different(self, original: Object, copy: Object, context: Context) -> Fields:
         if is_replaced(original, context):
             return {MARK_FIELD: context.key}
         if writers.values_of(original, context) is Values.RENEWED or writers.writer_of(original) is writers.EXTERNAL_SECRETS:
@@ -135,7 +136,7 @@ class KeepValues(_OfSecret):
         return with_record(ok("it has the values of K3s"), self.key, context)
 
 
-def is_replaced(original: Manifest, context: Context) -> bool:
+def is_replaced(original: Object, context: Context) -> bool:
     """Whether a task has copied a Secret that only K3s has changed since. With the newest certificate, Talos requests none."""
     key = ObjectKey.of(original)
     return was_copied(key, context) and writers.writer_of(original) not in writers.FROM_OTHER_OBJECTS and drift_of(key, context) is Drift.OUTDATED

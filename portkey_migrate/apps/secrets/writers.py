@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from enum import Enum, auto
-from typing import Any, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import Fields, split_path, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.objects.metadata import REFLECTS, Until, carried_metadata
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 
-Manifest = Mapping[str, Any]
 EXTERNAL_SECRET, SEALED_SECRET = "ExternalSecret", "SealedSecret.bitnami.com"
 SEALING_KEY = "sealedsecrets.bitnami.com/sealed-secrets-key"
 MANAGED = "sealedsecrets.bitnami.com/managed"
@@ -58,10 +58,10 @@ FROM_OTHER_OBJECTS = (MIRROR, SEALED_SECRETS, EXTERNAL_SECRETS)
 class Cluster(Protocol):
     """A `Context`, or the objects of one cluster."""
 
-    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Manifest]: ...
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]: ...
 
 
-def writer_of(setting: Manifest) -> Writer:
+def writer_of(setting: Object) -> Writer:
     """Of a Secret or a ConfigMap. Its metadata is enough."""
     owners = {owner["kind"] for owner in setting["metadata"].get("ownerReferences") or ()}
     annotations = setting["metadata"].get("annotations") or {}
@@ -69,7 +69,7 @@ def writer_of(setting: Manifest) -> Writer:
     return next(known, KUBERNETES if setting.get("type") == ACCOUNT_TOKEN else OTHER_CONTROLLER if owners else BY_HAND)
 
 
-def values_of(secret: Manifest, cluster: Cluster) -> Values:
+def values_of(secret: Object, cluster: Cluster) -> Values:
     """Of a Secret of K3s, or of the one cluster whose objects are given."""
     writer = writer_of(secret)
     makers = external_secrets_of(ObjectKey.of(secret), cluster, "source") if writer is EXTERNAL_SECRETS else []
@@ -79,13 +79,13 @@ def values_of(secret: Manifest, cluster: Cluster) -> Values:
     return Values.RENEWED if is_renewed else Values.EQUAL
 
 
-def is_credential(secret: Manifest) -> bool:
+def is_credential(secret: Object) -> bool:
     """Whether it is a certificate or a token, on which no data depends. Clients depend on a CA."""
     is_certificate = {"tls.crt", "tls.key"} <= {*(secret.get("data") or ())} <= {"ca.crt", "tls.crt", "tls.key"}
     return (secret.get("type") in _CREDENTIALS or is_certificate) and not secret.get(IS_AUTHORITY)
 
 
-def metadata_of_a_copy(secret: Manifest, *, has_original: bool = True) -> Fields:
+def metadata_of_a_copy(secret: Object, *, has_original: bool = True) -> Fields:
     """Some tools keep values in annotations, so the journal gets only their names.
 
     `has_original`: Talos has what a mirror reflects. Otherwise Reflector would delete the copy (facts/certificates-and-secrets#mirrors).
@@ -97,7 +97,7 @@ def metadata_of_a_copy(secret: Manifest, *, has_original: bool = True) -> Fields
     return {**fields, annotation_path(name): "true"} if (name := writer_of(secret).takes_over) else fields
 
 
-def original_of(mirror: Manifest) -> ObjectKey | None:
+def original_of(mirror: Object) -> ObjectKey | None:
     """The Secret whose values a mirror gets."""
     annotations = mirror["metadata"].get("annotations") or {}
     namespace, _, name = next((annotations[key] for key in REFLECTS if key in annotations), "").strip().rpartition("/")
@@ -107,7 +107,7 @@ def original_of(mirror: Manifest) -> ObjectKey | None:
 # ---- External Secrets (facts/certificates-and-secrets#external-secrets) ----
 
 
-def external_secrets_of(secret: ObjectKey, cluster: Cluster, side: str) -> list[Manifest]:
+def external_secrets_of(secret: ObjectKey, cluster: Cluster, side: str) -> list[Object]:
     """The ExternalSecrets that write a Secret."""
     try:
         makers = cluster.list(side, EXTERNAL_SECRET, secret.namespace)
@@ -116,22 +116,22 @@ def external_secrets_of(secret: ObjectKey, cluster: Cluster, side: str) -> list[
     return [maker for maker in makers if (value_at(maker, "spec.target.name") or maker["metadata"]["name"]) == secret.name]
 
 
-def has_generator(maker: Manifest) -> bool:
+def has_generator(maker: Object) -> bool:
     entries = (*(value_at(maker, "spec.data") or ()), *(value_at(maker, "spec.dataFrom") or ()))
     return any(value_at(entry, "sourceRef.generatorRef") for entry in entries)
 
 
-def is_written_once(maker: Manifest) -> bool:
+def is_written_once(maker: Object) -> bool:
     """Otherwise each change of the ExternalSecret, also of a label, writes the Secret again."""
     policy = value_at(maker, "spec.refreshPolicy")
     never_again = policy == "CreatedOnce" or (policy != "OnChange" and not re.search("[1-9]", _interval(maker)))
     return never_again or bool(value_at(maker, "spec.target.immutable"))
 
 
-def _rotates(maker: Manifest) -> bool:
+def _rotates(maker: Object) -> bool:
     hours = re.match(r"(\d+)[\d.]*h", _interval(maker))
     return value_at(maker, "spec.refreshPolicy") != "OnChange" and (hours is None or int(hours[1]) <= _HOURS_OF_A_ROTATION)
 
 
-def _interval(maker: Manifest) -> str:
+def _interval(maker: Object) -> str:
     return str((maker.get("spec") or {}).get("refreshInterval", "1h"))

@@ -22,7 +22,6 @@ from portkey_migrate.core.text import count, listed
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.devices import has_portable_device
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
-from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -39,7 +38,7 @@ def target_admits_the_pods(context: Context) -> CheckResult:
     return first_problem(problems, none=ok(f"Talos accepts the Pods of {count(len(results), 'workload')} (checked with a dry run)", cluster="target"))
 
 
-@check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes")
+@check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes", settled_by=("time",))
 def node_selectors_match(context: Context) -> CheckResult:
     """The node selector and the required node affinity of each workload match a node of Talos."""
     results = [result for member in starting_members(inventory_of(context)) if (result := _lack_of_a_node(context, member))]
@@ -51,13 +50,13 @@ def _lack_of_a_node(context: Context, member: Member) -> CheckResult | None:
     shortfall = shortfall_of(context, spec_on_talos(context, member))
     if shortfall is None:
         return None
-    verb = "matches" if talos_runs(context) else "will match"
+    verb = "matches" if context.can_ask_talos else "will match"
     what = f"no node of Talos {verb} {member.kind} {member.name} ({', '.join(map(str, shortfall.unmet))})"
     fix = [*meet_demands(context, member, shortfall)]
     # A device that is connected during the move can bring its label with it. Older plans have `while-stopped` for any node selector.
     if context.app is not None and (context.app.usb or (context.app.while_stopped and any(demand.is_detected for demand in shortfall.unmet))):
         return warn(what, fix)
-    if context.plan.all_at_once is not None:  # a task of the owner can still set a label
+    if context.plan.moves_at_once:  # a task of the owner can still set a label
         return report(context, "node-labels", [member.label], f"{what}, so it would not start", fix)
     # Git can have another selector for Talos.
     is_from_argocd = context.uses("target", ARGOCD) and inventory_of(context).applications
@@ -67,11 +66,11 @@ def _lack_of_a_node(context: Context, member: Member) -> CheckResult | None:
 
 def spec_on_talos(context: Context, member: Member) -> Spec:
     """The spec of a workload's Pods as Talos has it, or will get it."""
-    copy = context.get(member.ref("target")).object if talos_runs(context) else None
+    copy = context.get(member.ref("target")).object if context.can_ask_talos else None
     return running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))
 
 
-@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#quotas-for-cpu-and-memory")
+@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#quotas-for-cpu-and-memory", settled_by=("time",))
 def helper_pods_fit(context: Context) -> CheckResult:
     """The quotas and limits of the app's namespaces leave room for a Pod that copies a volume, beside the app."""
     inventory = inventory_of(context)

@@ -12,7 +12,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
-from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.systems.kube import kube_of
 
 _SCHEDULED_FOR = "batch.kubernetes.io/cronjob-scheduled-timestamp"
@@ -77,7 +77,7 @@ class CarryLastRun(Step):
             if error.status != HTTPStatus.FORBIDDEN:  # the role of an earlier release must not stop a move in its downtime
                 raise
             return []
-        times = (annotations_of(job).get(_SCHEDULED_FOR) for job in jobs if owner_of(job) == ("CronJob", self.member))
+        times = (ObjectMeta(job).annotations.get(_SCHEDULED_FOR) for job in jobs if owner_of(job) == ("CronJob", self.member))
         return [_as_in_a_status(datetime.fromisoformat(time)) for time in times if time]
 
     def _is_allowed(self, context: Context) -> bool:

@@ -24,7 +24,6 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, bl
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.on_talos import is_from_git
-from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 
 
 class Lack(NamedTuple):
@@ -107,7 +106,7 @@ def _problems(context: Context, member: Member) -> Iterator[CheckResult]:
 
 def _refusal(context: Context, member: Member, what: str, remedy: str) -> CheckResult:
     inventory = inventory_of(context)
-    has_copy = talos_runs(context) and member.kind in BUILT_IN and context.exists(member.ref("target"))
+    has_copy = context.can_ask_talos and member.kind in BUILT_IN and context.exists(member.ref("target"))
     if is_from_git(context) or inventory.installed:
         fix: list[Fix] = [FileEdit(f"in the definition of the app, {remedy}")]
     else:
@@ -115,5 +114,5 @@ def _refusal(context: Context, member: Member, what: str, remedy: str) -> CheckR
     if has_copy and not inventory.installed:
         fix.append(Fix("then remove the copy that Talos has", back_to_planned(context.subject)))
     # Git can have another definition for Talos. One by one, the check sees that before the downtime.
-    may_differ = context.uses("target", ARGOCD) and inventory.applications and member.kind in BUILT_IN and context.plan.all_at_once is None
+    may_differ = context.uses("target", ARGOCD) and inventory.applications and member.kind in BUILT_IN and not context.plan.moves_at_once
     return (warn if (may_differ or inventory.installed) and not has_copy else block)(what, fix)

@@ -28,9 +28,8 @@ from portkey_migrate.core.model import App, AppInventory, Database, Fields, Memb
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import ReplicatedCluster
 from portkey_migrate.core.model.relays import Relay, RelayPort
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.inspection.assignment.objects import CLAIM, labels_of
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import refuse
 from portkey_migrate.inspection.storage.postgres import CONTAINER, OF_CLUSTER, PORT
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -53,7 +52,7 @@ class Workload(NamedTuple):
 
     @property
     def name(self) -> str:
-        return str(self.object["metadata"]["name"])
+        return str(ObjectMeta(self.object).name)
 
     @property
     def pods(self) -> Mapping[str, Any]:
@@ -110,7 +109,7 @@ def _workload(app: App, key: ObjectKey, assignment: Assignment) -> Workload:
         return Workload(key.kind, key.namespace, manifest, tuple(template.labels for template in pods if workload_kind(key.kind).creates))
     created = tuple(assignment.index.children.get(key, ()))
     # A Service can select a label that the operator adds to a running Pod.
-    labels = (*(template.labels for template in pods), *(labels_of(assignment.objects[child]) for child in created if child.kind == "Pod"))
+    labels = (*(template.labels for template in pods), *(ObjectMeta(assignment.objects[child]).labels for child in created if child.kind == "Pod"))
     return Workload(
         key.kind, key.namespace, manifest, labels, {**OPERATOR_STOPS, **app.stop}[key.kind], created, tuple(template.spec for template in pods)
     )
@@ -204,7 +203,7 @@ def _refuse_unmovable(app: App, workload: Workload, context: Context, data: str)
     if workload.kind != POSTGRES_CLUSTER:
         if data == "none" and any(volume.get("persistentVolumeClaim") for volume in workload.pods.get("volumes") or ()):
             refuse(app, f"{name} mounts a claim, which its method does not move", FileEdit(to_copy="phases/apps.yaml: method: copy"))
-    elif app.strategy != ROLLING or app.installed:
+    elif not app.moves_alone or app.installed:
         rolling = [] if app.installed else [Fix("write a rolling plan, in which Talos begins on a free or a further machine. Otherwise")]
         refuse(app, f"{name} moves by replication, for which K3s and Talos must run at the same time", [*rolling, by_hand])
     elif data != "copied":
@@ -244,7 +243,7 @@ def selected_groups(
     An operator gives its Pods labels for their roles, such as primary, and has a Service for each role.
     """
     pods = [assignment.objects[key]["metadata"].get("labels") or {} for key in workload.created if key.kind == "Pod"]
-    selectors = {frozenset((value_at(service, "spec.selector") or {}).items()): service["metadata"]["name"] for service in reversed(services)}
+    selectors = {frozenset((value_at(service, "spec.selector") or {}).items()): ObjectMeta(service).name for service in reversed(services)}
     for selector, name in sorted(selectors.items(), key=lambda pair: pair[1]):
         if selector and (selected := [labels for labels in pods or workload.created_labels if selector <= labels.items()]):
             yield name, dict(sorted(selector)), dict(sorted(frozenset.intersection(*(frozenset(labels.items()) for labels in selected))))

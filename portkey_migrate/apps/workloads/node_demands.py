@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
 from portkey_migrate.core import yaml_writer
@@ -12,12 +12,11 @@ from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
 from portkey_migrate.core.model import Member, value_at
-from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, labels_of, own_taints
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, own_taints
 from portkey_migrate.inspection.nodes.on_talos import HOSTNAME, is_from_git
 from portkey_migrate.inspection.nodes.placement import is_selected, tolerates
-from portkey_migrate.inspection.nodes.talos_nodes import has_document, patch_lines, talos_nodes, talos_runs
-
-Manifest = Mapping[str, Any]
+from portkey_migrate.inspection.nodes.talos_nodes import has_document, patch_lines, talos_nodes
 
 _REQUIRED_TERMS = "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms"
 _NAME = "metadata.name"
@@ -50,7 +49,7 @@ class Demand(NamedTuple):
         """Whether Node Feature Discovery sets the label, for a device that it finds."""
         return "feature.node.kubernetes.io/" in self.key
 
-    def is_met_by(self, node: Manifest) -> bool:
+    def is_met_by(self, node: Object) -> bool:
         rule = {"key": self.key, "operator": self.operator, "values": self.values}
         return selects_node([{"matchFields" if self.key == _NAME else "matchExpressions": [rule]}], node)
 
@@ -58,22 +57,22 @@ class Demand(NamedTuple):
 class Shortfall(NamedTuple):
     """What the node that comes closest lacks."""
 
-    node: Manifest
+    node: Object
     unmet: Sequence[Demand]
 
     @property
     def name(self) -> str:
-        return str(self.node["metadata"]["name"])
+        return str(ObjectMeta(self.node).name)
 
 
-def demands_of(spec: Manifest) -> list[Demand]:
+def demands_of(spec: Object) -> list[Demand]:
     demands: list[Demand] = []
     for alternative in _alternatives(spec):
         demands += [demand for demand in alternative if demand not in demands]
     return demands
 
 
-def _alternatives(spec: Manifest) -> Iterator[list[Demand]]:
+def _alternatives(spec: Object) -> Iterator[list[Demand]]:
     """A node has to meet all demands of one of these lists."""
     common = [Demand("nodeName", _NAME, "In", [spec["nodeName"]])] if spec.get("nodeName") else []
     common += [Demand("nodeSelector", key, "In", [value]) for key, value in (spec.get("nodeSelector") or {}).items()]
@@ -84,21 +83,21 @@ def _alternatives(spec: Manifest) -> Iterator[list[Demand]]:
         yield [*common, *of_term]
 
 
-def selected_nodes(context: Context, spec: Manifest) -> list[Manifest]:
-    named = (node for node in talos_nodes(context) if spec.get("nodeName") in (None, "", node["metadata"]["name"]))
+def selected_nodes(context: Context, spec: Object) -> list[Object]:
+    named = (node for node in talos_nodes(context) if spec.get("nodeName") in (None, "", ObjectMeta(node).name))
     return [node for node in named if is_selected({"spec": spec}, node)]
 
 
-def repelling_taints(spec: Manifest, node: Manifest) -> list[Mapping[str, str]]:
+def repelling_taints(spec: Object, node: Object) -> list[Mapping[str, str]]:
     return [taint for taint in own_taints(node) if not tolerates({"spec": spec}, taint)]
 
 
-def shortfall_of(context: Context, spec: Manifest) -> Shortfall | None:
+def shortfall_of(context: Context, spec: Object) -> Shortfall | None:
     """None: a node of Talos meets all demands, or Talos has no node, which another check says."""
 
     def effort(shortfall: Shortfall) -> tuple[int, ...]:
         beyond_labels = sum(not demand.is_label for demand in shortfall.unmet)
-        overwritten = sum(demand.key in labels_of(shortfall.node) for demand in shortfall.unmet)
+        overwritten = sum(demand.key in ObjectMeta(shortfall.node).labels for demand in shortfall.unmet)
         return beyond_labels, len(repelling_taints(spec, shortfall.node)), overwritten, len(shortfall.unmet)
 
     shortfalls = []
@@ -119,24 +118,24 @@ def meet_demands(context: Context, member: Member, shortfall: Shortfall) -> Iter
         yield Fix("or connect the device to a node of Talos, where Node Feature Discovery has to run")
     for demand in others:
         yield from _rename(context, demand, shortfall.name) if demand.is_name and not is_from_git(context) else _give_up(context, member, demand)
-    if others and talos_runs(context) and context.exists(member.ref("target")):
+    if others and context.can_ask_talos and context.exists(member.ref("target")):
         yield Fix("then remove the copy that Talos has", back_to_planned(context.subject))
 
 
 def _can_label(context: Context, node: str, demand: Demand) -> bool:
     """The configuration of a worker cannot set each label (facts/talos#labels-and-taints-of-a-node)."""
-    machine = None if talos_runs(context) else context.plan.nodes.get(node)
+    machine = None if context.can_ask_talos else context.plan.nodes.get(node)
     is_restricted = machine is not None and machine.becomes == "worker" and demand.key.partition("/")[0].endswith(("kubernetes.io", "k8s.io"))
     return demand.is_label and not is_restricted
 
 
-def label_node(context: Context, node: Manifest, labels: Mapping[str, str]) -> list[Fix]:
+def label_node(context: Context, node: Object, labels: Mapping[str, str]) -> list[Fix]:
     """The lines that give labels to a node that Talos has, or will get."""
-    name = node["metadata"]["name"]
+    name = ObjectMeta(node).name
     pairs = [f"{key}={value}" for key, value in labels.items()]
     advice = f"label {name or 'a node of Talos'} with {', '.join(pairs)}"
-    if talos_runs(context) and any(joined["metadata"]["name"] == name for joined in context.list("target", "Node")):
-        overwrite = ["--overwrite"] if labels.keys() & labels_of(node).keys() else []
+    if context.can_ask_talos and any(ObjectMeta(joined).name == name for joined in context.list("target", "Node")):
+        overwrite = ["--overwrite"] if labels.keys() & ObjectMeta(node).labels.keys() else []
         return [Fix(f"{advice}:"), *kubectl_lines(context, "target", ["label", "node", name, *overwrite], *([pair] for pair in pairs))]
     machine = context.plan.nodes.get(name)
     if machine is None:
@@ -177,9 +176,9 @@ def _give_up(context: Context, member: Member, demand: Demand) -> list[Fix]:
     return [Fix(f"{advice}. That restarts its Pods:"), *command]
 
 
-def remove_taints(context: Context, spec: Manifest) -> list[Fix]:
+def remove_taints(context: Context, spec: Object) -> list[Fix]:
     """Empty unless each node that the Pod selects has a taint that it does not tolerate."""
-    by_node = {node["metadata"]["name"]: repelling_taints(spec, node) for node in selected_nodes(context, spec)}
+    by_node = {ObjectMeta(node).name: repelling_taints(spec, node) for node in selected_nodes(context, spec)}
     if not by_node or not all(by_node.values()):
         return []
     name = min(by_node, key=lambda node: len(by_node[node]))

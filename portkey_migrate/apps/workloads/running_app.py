@@ -20,7 +20,7 @@ from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.nodes.node_liveness import on_lost_nodes
 from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.inspection.storage.nfs import share_of, shares_of_pod
-from portkey_migrate.inspection.workloads.single_programs import why_single
+from portkey_migrate.inspection.workloads.known_programs import why_single
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: Reading the inventory refuses `hostPath`. The claim of an `ephemeral` volume is deleted with its Pod.
@@ -55,6 +55,7 @@ def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:
     real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
     reads=("source",),
     sources="facts/kubernetes#discovery",
+    settled_by=("time",),
 )
 def app_is_as_planned(context: Context) -> CheckResult:
     """The source has the app as planned: each member once, and nothing that its method cannot move."""
@@ -95,12 +96,12 @@ def app_keeps_no_data(context: Context) -> CheckResult:
         return block(
             f"the app has volumes: {'; '.join(volumes_found)}", "use a method that moves the app's data (phases/apps.yaml: method)", **values
         )
-    if single and context.app is not None and context.app.method == "stateless" and not context.plan.all_at_once:
+    if single and context.app is not None and context.app.method == "stateless" and not context.plan.moves_at_once:
         return warn(f"both clusters would run {'; '.join(single)}", FileEdit(to_copy="phases/apps.yaml: method: singleton"), **values)
     return ok("the app has no volume", **values)
 
 
-@check(scenario="source-not-serving", reads=("source",), sources="facts/kubernetes#scaling-to-zero")
+@check(scenario="source-not-serving", reads=("source",), sources="facts/kubernetes#scaling-to-zero", settled_by=("time",))
 def source_is_serving(context: Context) -> CheckResult:
     """All Pods of each member are ready on the source. A member that was switched off when the app was prepared is still off."""
     inventory, not_ready, switched, ready_pods, all_pods = inventory_of(context), [], [], 0, 0
@@ -127,7 +128,7 @@ def source_is_serving(context: Context) -> CheckResult:
         fixes = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "pods")) for namespace in inventory.namespaces]
         return block("; ".join(not_ready), fixes, **values)
     if off := [f"{member.kind} {member.name}" for member in inventory.members if is_off(member)]:
-        return warn(f"switched off on K3s, and not started on Talos: {', '.join(off)}", **values)
+        return warn(f"switched off on K3s, and not started on Talos: {', '.join(off)}", **values).caused_by("switched-off")
     return ok(f"{ready_pods} of {all_pods} Pods ready", **values)
 
 
@@ -197,6 +198,7 @@ _DELETE = "once the app has stopped on K3s, delete the APIService there. Save it
     real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
     reads=("source",),
     sources="facts/kubernetes#webhooks-without-a-server, facts/kubernetes#discovery",
+    settled_by=("time",),
 )
 def api_server_works_without_the_app(context: Context) -> CheckResult:
     """The app serves no admission webhook or aggregated API on which other requests depend. It blocks only if no Pod could be created."""

@@ -22,7 +22,6 @@ from portkey_migrate.core.cluster.workloads import (
 from portkey_migrate.core.errors import LogExcerpt
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import OnRollback, PodStart, Sharing, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.inspection.nodes.node_liveness import allow_silent_node, has_only_copies, nodes_of, on_lost_nodes, record_nodes
@@ -265,7 +264,7 @@ def _starting(context: Context, workload: Ref, progress: str, watch: Ref, **valu
 def _why_start_fails(context: Context) -> str:
     """Empty while the start on Talos can succeed. An app may wait for a device that is carried, and for the others if all move at once."""
     app, inventory = context.app, context.inventory
-    if app is None or inventory is None or inventory.strategy != ROLLING or app.usb or app.while_stopped:
+    if app is None or inventory is None or not inventory.moves_alone or app.usb or app.while_stopped:
         return ""
     pods = [pod for member in inventory.members if member.kind != "CronJob" for pod in context.pods(member.ref("target"))]
     waits = [context.seconds_since(f"no node for {pod['metadata']['uid']}") for pod in pods if has_no_node(pod)]

@@ -26,7 +26,7 @@ _CALLED_AT_START = re.compile("issuer|discovery|well.known|jwks|authority|provid
 _PAUSED = "autoscaling.keda.sh/paused"
 
 
-@check(needs_target=False, real_case="test_starts.py::test_scaled_app_moves_and_returns", sources="facts/kubernetes#scalers")
+@check(needs_target=False, real_case="test_starts.py::test_scaled_app_moves_and_returns", sources="facts/kubernetes#scalers", settled_by=("time",))
 def scalers_are_paused(context: Context) -> CheckResult:
     """KEDA is paused for the app on both clusters, and nothing has scaled up its prepared workloads on Talos."""
     return worst_of(_scalers(context), ok("no scaler is known to start or stop the app")).changed(values={"cluster": "both"})
@@ -87,7 +87,9 @@ def _settings_to_call(program: Program) -> Iterator[str]:
         yield from filter(_CALLED_AT_START.search, file.splitlines())
 
 
-@check(needs_target=False, real_case="test_ordinary_apps.py::test_app_that_waits_for_a_job", sources="facts/kubernetes#permissions")
+@check(
+    needs_target=False, real_case="test_ordinary_apps.py::test_app_that_waits_for_a_job", sources="facts/kubernetes#permissions", settled_by=("time",)
+)
 def awaited_jobs_are_on_target(context: Context) -> CheckResult:
     """Talos has each Job that a Pod names at its start and may read. A Job that has run on K3s is not copied, so the Pod would wait for ever."""
     inventory, results = inventory_of(context), []

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
-from typing import Any
 
 from portkey_migrate.apps.workloads.admission import spec_on_talos, starting_members
 from portkey_migrate.apps.workloads.node_demands import repelling_taints, selected_nodes
@@ -19,15 +18,14 @@ from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, wors
 from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.k3s_servers import address_of
-from portkey_migrate.inspection.nodes.talos_nodes import has_document, patch_lines, talos_nodes, talos_runs
+from portkey_migrate.inspection.nodes.talos_nodes import has_document, patch_lines, talos_nodes
 from portkey_migrate.inspection.workloads.pod_security import dotted, unsafe_sysctls
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.documents import documents_of
-
-Manifest = Mapping[str, Any]
 
 _SETTING = "allowedUnsafeSysctls"
 _ARGUMENT = "allowed-unsafe-sysctls"
@@ -35,14 +33,19 @@ _DOCUMENT = "KubeletConfig"
 _FILE = "sysctls.yaml"
 
 
-@check(real_case="test_remedies.py::test_each_refused_app_moves_after_its_remedy", needs_target=False, sources="facts/talos#unsafe-sysctls")
+@check(
+    real_case="test_remedies.py::test_each_refused_app_moves_after_its_remedy",
+    needs_target=False,
+    sources="facts/talos#unsafe-sysctls",
+    settled_by=("time",),
+)
 def target_allows_the_sysctls(context: Context) -> CheckResult:
     """Each node of Talos that can get a Pod of the app allows the unsafe sysctls which that Pod sets."""
     results = [_of_pods(context, name, spec) for name, spec in _pods(context) if unsafe_sysctls(spec)]
     return worst_of(results, skip("no Pod sets an unsafe sysctl", cluster="target"))
 
 
-def _pods(context: Context) -> Iterator[tuple[str, Manifest]]:
+def _pods(context: Context) -> Iterator[tuple[str, Object]]:
     """The name of each workload, with the spec of its Pods."""
     inventory = inventory_of(context)
     starting = starting_members(inventory)
@@ -53,13 +56,13 @@ def _pods(context: Context) -> Iterator[tuple[str, Manifest]]:
             yield f"{member.kind} {member.name}", spec_on_talos(context, member) if can_differ else pods.spec
 
 
-def _of_pods(context: Context, workload: str, spec: Manifest) -> CheckResult:
+def _of_pods(context: Context, workload: str, spec: Object) -> CheckResult:
     names = unsafe_sysctls(spec)
     what = f"{workload} sets {listed(names)}"
     allowed = {node["metadata"]["name"]: _allowed_on(context, node["metadata"]["name"]) for node in _possible_nodes(context, spec)}
     refusing = [node for node, patterns in allowed.items() if patterns is not None and not _allows(patterns, names)]
     if refusing:
-        can_wait = not context.has_target and context.plan.all_at_once is None
+        can_wait = context.can_ask_talos_later
         fix = allow_sysctls(context, spec)
         if any(allowed[node] for node in refusing):
             fix.append(Fix(f"if the kubelet has `{_ARGUMENT}` in `extraArgs`, add the names there, because that overrides this list"))
@@ -79,14 +82,14 @@ def _allows(patterns: Sequence[str], names: Sequence[str]) -> bool:
     return all(any(fnmatchcase(name, dotted(pattern)) for pattern in patterns) for name in names)
 
 
-def _possible_nodes(context: Context, spec: Manifest) -> Sequence[Manifest]:
+def _possible_nodes(context: Context, spec: Object) -> Sequence[Object]:
     """The scheduler does not look at sysctls, so it can choose any of these."""
     return [node for node in selected_nodes(context, spec) if not repelling_taints(spec, node)] or talos_nodes(context)
 
 
 def _allowed_on(context: Context, node: str) -> Sequence[str] | None:
     """None: it is unknown."""
-    if talos_runs(context):
+    if context.can_ask_talos:
         settings = context.remembered(f"kubelet of {node}", lambda: kube_of(context, "target").kubelet_settings(node))
         return None if settings is None else settings.get(_SETTING) or ()
     return _planned(context.plan.nodes[node], context.plan) if node in context.plan.nodes else None
@@ -107,7 +110,7 @@ def _planned(machine: Node, plan: Plan) -> list[str]:
 # ---- the remedy ----
 
 
-def allow_sysctls(context: Context, spec: Manifest) -> list[Fix]:
+def allow_sysctls(context: Context, spec: Object) -> list[Fix]:
     """The patch has the sysctls of all apps of the plan, so that the file for one app does not replace that for another."""
     plan = context.plan
     setting = {_SETTING: sorted({*unsafe_sysctls(spec), *_of_all_apps(context)})}
@@ -119,7 +122,7 @@ def allow_sysctls(context: Context, spec: Manifest) -> list[Fix]:
         fix.append(FileEdit(f"add {_FILE} to the list `target.machines.patches` in phases/migration.yaml"))
     if own := sorted({machine.config for machine in plan.nodes.values() if machine.config}):
         fix.append(FileEdit(f"merge it into {listed(own, len(own))}"))
-    if not talos_runs(context):
+    if not context.can_ask_talos:
         return fix if plan.nodes else [*fix, Fix("give it to each machine of Talos")]
     nodes = _possible_nodes(context, spec)
     fix.append(Fix("apply it to the machines that run Talos:"))
@@ -129,14 +132,14 @@ def allow_sysctls(context: Context, spec: Manifest) -> list[Fix]:
     return fix
 
 
-def _patch_command(context: Context, node: Manifest) -> str:
+def _patch_command(context: Context, node: Object) -> str:
     """`migrate` has the credentials for the machines of the plan. For others, the owner's talosctl has them."""
     words = ["patch", "machineconfig", "-p", f"@{_FILE}"]
     is_ours = node["metadata"]["name"] in context.plan.nodes
     return shell_line(talos_of(context).command(address_of(node), words) if is_ours else ["talosctl", *words, "-n", address_of(node)])
 
 
-def _knows_the_document(node: Manifest) -> bool:
+def _knows_the_document(node: Object) -> bool:
     """A node calls its system `Talos (v1.14.1)`."""
     return minor(str(value_at(node, "status.nodeInfo.osImage")).partition("(")[2]) >= (1, 14)
 

@@ -12,7 +12,6 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok, warn, worst_of
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
@@ -23,6 +22,7 @@ from portkey_migrate.inspection.assignment.token_logins import is_vault
     real_case="test_own_cluster.py::test_app_that_has_tokens_reviewed_moves_with_its_callers",
     reads=("source",),
     sources="facts/kubernetes#token-reviews",
+    settled_by=("time",),
 )
 def tokens_can_be_reviewed(context: Context) -> CheckResult:
     """The move does not part an app that has tokens reviewed from its callers."""
@@ -30,7 +30,7 @@ def tokens_can_be_reviewed(context: Context) -> CheckResult:
     assignment = read_assignment(context, app)
     results: list[CheckResult] = []
     for reviewer, callers in assignment.token_logins.items():
-        if app.strategy == ROLLING:
+        if app.moves_alone:
             results += _parted(app.name, reviewer, assignment, context)
         if callers and app.name in assignment.places[reviewer].apps and is_vault(reviewer, assignment.index):
             results.append(_stored_settings(reviewer))

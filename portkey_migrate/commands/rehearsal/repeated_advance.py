@@ -77,7 +77,7 @@ def advance_subject(rehearsal: Rehearsal, subject: str, to: str) -> bool:
     parts = [n for n, item in enumerate(items) if item.subject == subject]
     lifecycle = kinds.lifecycle(subject.partition("/")[0], rehearsal.plan.method_of(subject), rehearsal.plan.strategy_of(subject))
     # If everything moves at once, an app stops without the others, but starts only after them.
-    moves_alone = subject.startswith("app/") and (rehearsal.plan.all_at_once is None or lifecycle.reached(EXPORTED, to))
+    moves_alone = subject.startswith("app/") and (not rehearsal.plan.moves_at_once or lifecycle.reached(EXPORTED, to))
     for item in items[parts[0] : parts[-1]] if len(parts) > 1 else ():
         if lifecycle.reached(rehearsal.state_of(subject), to) or (item.subject == subject and lifecycle.reached(item.to, to)):
             break

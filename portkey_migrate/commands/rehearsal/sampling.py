@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
@@ -39,8 +38,3 @@ class Sample:
 
 
 EVERYTHING = Sample()
-
-
-def sample_from_environment() -> Sample:
-    """The sample from the environment. `migrate rehearse` does not read it."""
-    return Sample(os.environ.get("SAMPLE", ""))

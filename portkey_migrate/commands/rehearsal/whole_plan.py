@@ -48,7 +48,7 @@ def rehearse(
 
 def _ends_k3s(plan: Plan) -> bool:
     """A plan that only moves apps leaves their names on K3s, so it cannot be finished. If everything moves at once, K3s ends with its machines."""
-    moves_names = plan.all_at_once is None and any(task.method in ("move-ingress-address", "names-lead-to-talos") for task in plan.tasks.values())
+    moves_names = not plan.moves_at_once and any(task.method in ("move-ingress-address", "names-lead-to-talos") for task in plan.tasks.values())
     return moves_names or any(node.new is None for node in plan.nodes.values())
 
 

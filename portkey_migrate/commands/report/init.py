@@ -1,4 +1,4 @@
-"""`migrate init`: what was found on K3s."""
+"""`migrate init`: what was found on K3s, and what `--replan` has changed in the plan."""
 
 from __future__ import annotations
 
@@ -105,3 +105,44 @@ def access_blocks(unread: Mapping[str, Any] | None) -> list[Block]:
         example = 'hosts: {ssh: [ssh, "USER@{address}"], sudo: true}'
         out += [Line(f"For another user than root, add to {unread['settings']}:"), Verbatim((example,), "yaml")]
     return [*out, Line("Then `migrate init --replan` answers what the machines know."), Line()]
+
+
+# ---- `--replan` ----
+
+
+_MARKS = {"add": "+ ", "change": "~ ", "remove": "- "}
+
+
+class ReplanPage(NamedTuple):
+    """`result`: see `commands/session/replan.py`."""
+
+    result: Any
+
+    def names(self) -> list[str]:
+        return [*dict.fromkeys(change["place"] for change in self.result.changes)]
+
+    def document(self) -> dict[str, Any]:
+        return {"kind": "Replan", **self.result._asdict(), "obstacles": obstacles.document(self.result.obstacles)}
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        result = self.result
+        out: list[Block] = [Line(f"{result.read}."), Line()]
+        out += map(_line, result.changes)
+        out += [Line()] if result.changes else []
+        out += [Line(sentence, prefix="· ") for sentence in (*result.kept, *self._limits())]
+        out += obstacles.all_blocks(result.obstacles)
+        if result.is_dry_run and result.changes:
+            return [*out, Line("Nothing was written. To make these changes, leave out --dry-run.")]
+        done = f"made {count(len(result.changes), 'change')}. The files before them are in {result.previous}"
+        out.append(Line(done if result.changes else "the plan needs no change", prefix="✔ "))
+        next_one = obstacles.AFTERWARDS if any(obstacle.fixes for obstacle in result.obstacles) else next_command(result.undecided)
+        return [*out, *upload_blocks(result.upload), *access_blocks(result.unread), next_one]
+
+    def _limits(self) -> list[str]:
+        if self.result.is_under_way:
+            return ["the migration is under way, so only new apps and the order of the rest can change"]
+        return [] if self.result.knows_edits else ["state/ has no record of what `init` wrote, so each value counts as yours"]
+
+
+def _line(change: Mapping[str, str]) -> Line:
+    return Line(": ".join(filter(None, (change["place"], change["detail"]))), indent=4, prefix=_MARKS[change["action"]])

@@ -22,7 +22,7 @@ Row = tuple[str, str, str]
 class InventoryPage(NamedTuple):
     """`migrate inventory`: where each object of K3s belongs, and what blocks each app.
 
-    `content`: see `planning/k3s/overview.py`.
+    `content`: see `commands/session/inventory.py`.
     """
 
     content: Mapping[str, Any]

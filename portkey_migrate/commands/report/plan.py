@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.data_places import DataPlace, data_blocks, places_of_data
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, NOTE_COLUMN, Block, Column, Command, Line, Rule, Table
+from portkey_migrate.commands.report.progress.activities import activity_of
 from portkey_migrate.core import soaks
 from portkey_migrate.core.hints import arguments
+from portkey_migrate.core.items import Confirm, Item, Question, Undo
 from portkey_migrate.core.model.relocation import RELOCATE
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import count, duration, shell_line
 from portkey_migrate.journal.read import Snapshot
 from portkey_migrate.moves.kinds import lifecycle
@@ -176,7 +180,6 @@ class PlanPreview(NamedTuple):
         is_short = view.subject.startswith("task/") and view.method != RELOCATE  # its commands are what the operator wants to see
         if wide or is_short:
             return [*out, Line(), Table(_STEP_COLUMNS, tuple(self._rows())), Line(), *self._summary()]
-        from portkey_migrate.commands.report.plan_activities import activities  # it loads all steps, which the list of phases does not need
 
         details = Command(f"migrate plan {arguments(view.subject)} -o wide", "shows each object and its undo", "or:  ")
         problems = [Line(problem, prefix="! ") for problem in view.problems]
@@ -213,3 +216,40 @@ class PlanPreview(NamedTuple):
             Command(f"migrate advance {typed}", "goes on until it is safe to wait"),
             Command(f"migrate preflight {typed}", "runs the checks, changes nothing", "or:  "),
         ]
+
+
+# ---- the table of `migrate plan app NAME` ----
+
+
+_COLUMNS = (Column("TO STATE"), Column("WHAT HAPPENS"), Column("DOWN", marks=True), Column("UNDO", folds=True))
+_WITHOUT_UNDO = {OnRollback.STAYS: "none: it stays", OnRollback.IMPOSSIBLE: "none is possible", OnRollback.NOTHING: "-"}
+
+
+@dataclass
+class _Row:
+    state: str
+    title: str
+    is_down: bool
+    undo: str = "-"
+
+
+def activities(view: Any, switchover: Rule) -> Table:
+    """`view`: see `moves/control/preview.py`. `switchover` is drawn before the step that lets users write on Talos."""
+    rows: list[_Row | Rule] = []
+    for line, item in zip(view.lines, view.items, strict=True):
+        if line.switchover and switchover not in rows:
+            rows.append(switchover)
+        if not (title := "Ask you" if isinstance(item, (Confirm, Question)) else activity_of(item).title):
+            continue
+        row = rows[-1] if rows else None
+        if not isinstance(row, _Row) or (row.state, row.title) != (line.transition, title):
+            rows.append(row := _Row(line.transition, title, line.down))
+        if row.undo == "-" or (isinstance(item, Step) and item.on_rollback is OnRollback.IMPOSSIBLE):
+            row.undo = _undo(item)
+    return Table(_COLUMNS, tuple(row if isinstance(row, Rule) else (row.state, row.title, "▌" if row.is_down else "", row.undo) for row in rows))
+
+
+def _undo(item: Item) -> str:
+    if not isinstance(item, Step):
+        return "-"
+    return _WITHOUT_UNDO.get(item.on_rollback) or activity_of(Undo(item)).title or "in the rollback"

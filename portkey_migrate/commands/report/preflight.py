@@ -253,10 +253,10 @@ def _measures(record: Any) -> bool:
 
 
 def _same_warnings_together(records: Sequence[Any]) -> list[list[Any]]:
-    """Warnings of a check have one cause if they are equal, or if many begin alike and have one fix. Each other result stays alone."""
+    """Warnings of a check get one row if they are equal, or if many have the same causes and the same fix. Each other result stays alone."""
 
     def likeness(record: Any) -> tuple[str, ...]:
-        return record.check, record.result.fix, *record.result.message.split()[:3]
+        return record.check, record.result.fix, *sorted(record.result.causes)
 
     variants = Counter(alike for alike, _ in {(likeness(record), record.result.message) for record in records if record.result.verdict == "warn"})
     groups: dict[object, list[Any]] = {}

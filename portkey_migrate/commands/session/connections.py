@@ -217,7 +217,7 @@ class Connections:
     def _source_has_returned(self) -> bool:
         """Whether a rollback has started K3s again during this command."""
         has_ended = getattr(self._systems.get("source"), "has_ended", False) and not self._k3s_is_gone
-        return has_ended and self.plan.all_at_once is not None and not self.last_server()
+        return has_ended and self.plan.moves_at_once and not self.last_server()
 
     @property
     def _creates_target(self) -> bool:
@@ -263,7 +263,7 @@ class Connections:
                 if not ((self.last_server() or self.restores_k3s) if side == "source" else self._creates_target or self.talos_is_off):
                     error.cluster = side
                     raise
-                if side == "source" and self.plan.all_at_once is not None and not self.restores_k3s:
+                if side == "source" and self.plan.moves_at_once and not self.restores_k3s:
                     systems[side] = exported = self._exported(side)
                     kubes[side] = exported
                     continue

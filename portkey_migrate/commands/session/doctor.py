@@ -15,7 +15,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
-from portkey_migrate.commands.report.repair import COMMAND as REPAIR
+from portkey_migrate.commands.report.doctor import COMMAND as REPAIR
 from portkey_migrate.commands.session import notifications
 from portkey_migrate.commands.session.connections import Connections, environment
 from portkey_migrate.commands.session.end_of_k3s import is_finished
@@ -28,14 +28,15 @@ from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
 from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.model import CLUSTERS, Plan
+from portkey_migrate.core.model.known_products import VERSIONS
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.model.talos_settings import minor
-from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import count, listed, shell_line, shell_word
 from portkey_migrate.data.exports.repository import EXPORTS, Exports, is_supported, least_version
-from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.machines.proxmox.checks import missing_privileges
@@ -70,8 +71,8 @@ class Finding(NamedTuple):
     result: CheckResult
 
     @property
-    def cause(self) -> str:
-        """The part of its message that a check would quote too."""
+    def reason(self) -> str:
+        """What it has in common with the same finding on other machines."""
         return str(self.result.values.get("cause", self.result.message))
 
 
@@ -144,7 +145,7 @@ class Examination:
             "Talos kubeconfig": lambda: self._cluster("target"),
             "Proxmox": self._proxmox,
             "talosctl": self._talosctl,
-            **({"restic": self._restic} if self.plan.all_at_once is not None else {}),
+            **({"restic": self._restic} if self.plan.moves_at_once else {}),
             "notifications": lambda: [Finding("notifications", self._notifications())],
         })  # fmt: skip
         found += self._side_by_side({"Kubernetes": self._kubernetes, "kubectl": self._kubectl, "helm": self._helm, **self._machines()})
@@ -245,10 +246,10 @@ class Examination:
             return {"machines of K3s": lambda: [Finding("machines of K3s", unknown("their addresses are not known, because K3s does not answer"))]}
 
         def job(node: Mapping[str, Any]) -> Callable[[], list[Finding]]:
-            name, role = node["metadata"]["name"], "server" if {CONTROL_PLANE, ETCD} & set(labels_of(node)) else "agent"
+            name, role = ObjectMeta(node).name, "server" if {CONTROL_PLANE, ETCD} & set(ObjectMeta(node).labels) else "agent"
             return lambda: [Finding(f"machine {name}", self._machine(name, address_of(node), role))]
 
-        return {f"machine {node['metadata']['name']}": job(node) for node in self._nodes}
+        return {f"machine {ObjectMeta(node).name}": job(node) for node in self._nodes}
 
     def _machine(self, name: str, address: str, role: str) -> CheckResult:
         how = "the QEMU guest agent" if self.connections.settings.hosts() is None else "ssh"

@@ -39,8 +39,7 @@ from portkey_migrate.journal.way_back import K3s, Way, way_back
 from portkey_migrate.moves.comparison import Record, compare
 from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.finish.discovery import kept_files, retained_volumes, sent_steps, stores
-from portkey_migrate.moves.finish.losses import losses_of
-from portkey_migrate.moves.finish.not_copied import left_behind
+from portkey_migrate.moves.finish.losses import left_behind, losses_of
 from portkey_migrate.moves.finish.single_copies import single_copies
 from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.moves.questions.questions import ask
@@ -286,7 +285,7 @@ class Finisher:
             pinned = (member.ref("target") for member in inventory.members if is_still_pinned(context, member))
             yield from (Listed(_TALOS, _PINNED, _name(ref)) for ref in pinned)
             yield from (Listed(_TALOS, f"{what}; keep it in your manifests", name) for what, name in added_for_the_zone(inventory, context))
-            if inventory.copied and inventory.strategy == ROLLING:
+            if inventory.copied and inventory.moves_alone:
                 yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)
             yield from (Listed(_TALOS, "retained volume", f"of {volume.namespace}/{volume.claim}") for volume in inventory.reused)
             yield from (Listed(disk.target_node, "ExistingVolumeConfig, to keep in its configuration", f"for {disk}") for disk in inventory.disks)

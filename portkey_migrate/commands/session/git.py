@@ -4,16 +4,34 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from portkey_migrate.apps.gitops.engine import folder_request
 from portkey_migrate.apps.gitops.folder import FOR_GIT, HEADER, TalosFolder
+from portkey_migrate.apps.gitops.takeover import engine_of
 from portkey_migrate.commands.report.git import GitPage
 from portkey_migrate.commands.session.generated_files import write_unless_edited
-from portkey_migrate.core.errors import Usage
-from portkey_migrate.moves.rebuild.page import README, Rebuild
+from portkey_migrate.core.errors import Unreachable, Usage
+from portkey_migrate.moves.rebuild.page import README, Rebuild, read_rebuild
+from portkey_migrate.moves.subjects.subjects import Subjects
 
 
 def is_ours(file: Path) -> bool:
     """Whether `migrate` has written a file, so that it may replace it."""
     return file.is_file() and not file.is_symlink() and file.read_text(encoding="utf-8-sig", errors="replace").startswith(HEADER)
+
+
+def read(subjects: Subjects) -> tuple[TalosFolder | None, Rebuild | None]:
+    """What Git has to have for Talos. The objects for GitOps are made from those of K3s, and the rebuild from those of Talos."""
+    context = subjects.phase_context("K3s")
+    engine = engine_of(context)
+    if not context.has_target:
+        return engine.read_folder(context), None
+    try:
+        folder = engine.folder(folder_request(context, engine.folder_kinds)) if engine.folder_kinds else None
+    except Unreachable:
+        if "source" in context.sides:
+            raise
+        folder = None
+    return folder, read_rebuild(context, folder)
 
 
 def write(folder: TalosFolder, home: Path) -> GitPage:

@@ -8,8 +8,8 @@ from pathlib import Path
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.lint import Faults
 from portkey_migrate.core.model import Plan, aliases, products
+from portkey_migrate.core.model.known_products import newer_than_has_run
 from portkey_migrate.core.model.tasks import method_text
-from portkey_migrate.core.model.versions import newer_than_has_run
 from portkey_migrate.core.plan import rules
 from portkey_migrate.core.plan.rules import PlanWarning
 from portkey_migrate.journal.read import load

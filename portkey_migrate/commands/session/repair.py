@@ -13,8 +13,8 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject, Manifest, Repair
-from portkey_migrate.commands.report.repair import COMMAND, Findings, Place, Setting
+from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject, Repair
+from portkey_migrate.commands.report.doctor import COMMAND, Findings, Place, Setting
 from portkey_migrate.commands.session.connections import environment
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.managed_fields import OUR_MANAGER, our_fields
@@ -25,6 +25,7 @@ from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import CLUSTERS, AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.platform.shared_deployers import objects_of
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
@@ -86,7 +87,7 @@ def unrepaired_workloads(kube: Kube, journal: ReadOnlyJournal) -> list[str]:
     return [key.name for key in copies if str(key) not in moving]
 
 
-def _is_ours(manifest: Manifest) -> bool:
+def _is_ours(manifest: Object) -> bool:
     """Whether it is a temporary object of `migrate`, or one that Helm or a controller has made for itself."""
     metadata = manifest["metadata"]
     is_marked = metadata["name"].startswith(("pm-", OUR_MANAGER)) or any(label.startswith(OUR_MANAGER) for label in metadata.get("labels") or ())
@@ -148,7 +149,7 @@ class Repairs:
             self._kubes[side] = kube
         return self._kubes[side]
 
-    def _examine(self, place: Place, manifest: Manifest) -> None:
+    def _examine(self, place: Place, manifest: Object) -> None:
         found = ManagedObject(place.key.kind, manifest)
         needs_no_apply = found.follows_its_release and found.release not in self._applied_releases
         if found.is_whole_copy and not (found.has_deployer or needs_no_apply or _is_ours(manifest)):
@@ -158,7 +159,7 @@ class Repairs:
             self.findings.to_repair.append(place)
         self.findings.settings += self._settings(place, repair)
 
-    def _repair_of(self, place: Place, manifest: Manifest) -> Repair:
+    def _repair_of(self, place: Place, manifest: Object) -> Repair:
         return ManagedObject(place.key.kind, manifest).repair(lambda patch: self._patched(place, patch, {"dryRun": "All"}))
 
     def _settings(self, place: Place, repair: Repair) -> Iterator[Setting]:
@@ -172,7 +173,7 @@ class Repairs:
                 words = ("patch", target, "--type=json", "-p", json.dumps(leftover.deletion, separators=(",", ":")))
             yield Setting(place, leftover.name, KUBECTL.words_for(kube, key.namespace, *words) if leftover.deletion else [])
 
-    def _patched(self, place: Place, patch: Any, query: Mapping[str, str] | None = None) -> Manifest | None:
+    def _patched(self, place: Place, patch: Any, query: Mapping[str, str] | None = None) -> Object | None:
         """None if the API server refuses the patch. Its reason is not shown, because it can quote the values of a Secret."""
         kube, key = self._kubes[place.side], place.key
         try:
@@ -183,7 +184,7 @@ class Repairs:
             if error.status == HTTPStatus.FORBIDDEN and not kube.can_i(verb="patch", kind=key.kind, namespace=key.namespace)["allowed"]:
                 raise Refused(f"the repair may not patch {key} on {CLUSTERS[place.side]}", hint=_AS_ADMINISTRATOR) from None
             return None
-        result: Manifest = reply.json
+        result: Object = reply.json
         return result if reply.ok else None
 
     def apply(self) -> None:
@@ -205,6 +206,6 @@ class Repairs:
         return self._patched(place, patch) is not None
 
 
-def _if_managed(_kind: Kind, manifest: Manifest) -> Manifest:
+def _if_managed(_kind: Kind, manifest: Object) -> Object:
     """All other objects would only take memory."""
     return manifest if our_fields(manifest) else {}

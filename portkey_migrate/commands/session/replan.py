@@ -17,7 +17,6 @@ from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Holder, PlanInvalid, Refused
 from portkey_migrate.core.model import Plan
-from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import lock, seal, state_files
 from portkey_migrate.journal.queries import ReadOnlyJournal
@@ -113,10 +112,10 @@ class _Replanning:
     def _home(self, versions: Versions, plan: Plan) -> Home:
         """The home with the owner's answers. The options of the first run are read from the plan."""
         request = self.request
-        if versions.is_under_way and (request.retired or request.overlays or request.strategy not in ("", _strategy(plan))):
+        if versions.is_under_way and (request.retired or request.overlays or request.strategy not in ("", plan.strategy)):
             what = "the migration is under way, so its strategy and its machines stay as they are"
             raise Refused(what, why=f"it has begun with {listed(sorted(versions.begun))}", hint="migrate init --replan")
-        home = init.read_home(replace(request, strategy=request.strategy or _strategy(plan)), self.connections, self.state)
+        home = init.read_home(replace(request, strategy=request.strategy or plan.strategy), self.connections, self.state)
         names = [machine.name for machine in home.machines]
         seen = (init.load_seen(self.state) or {}).get("machines", names)
         converts = bool(plan.nodes) and home.target is None
@@ -132,7 +131,7 @@ class _Replanning:
     def _choose(self, home: Home, plan: Plan, versions: Versions, proposed: Version) -> tuple[Draft, list[Obstacle]]:
         """The new plan, and the obstacle of its order. An order that the owner has made or begun stays unless only the proposed one works."""
         new_apps = under_way.for_new_apps(home, versions)
-        if versions.is_under_way and new_apps and plan.all_at_once is not None:
+        if versions.is_under_way and new_apps and plan.moves_at_once:
             why = f"K3s has {listed(new_apps[0].subjects)}, which the evening lacks"
             raise Refused("an evening that has begun takes no further app", why=why, hint="migrate rollback all")
         with_own_order = Draft(versions, proposed, new_apps, keeps_order=True)
@@ -157,7 +156,7 @@ class _Replanning:
         by_phase = ([subject for subject in phase.subjects if subject.startswith("node/")] for phase in versions.owners.phases)
         first = next(filter(None, by_phase), [])
         begun = [subject for subject in versions.begun if subject.startswith("node/")]
-        return bool(first) and plan.all_at_once is None and all(states.get(subject) == "joined" for subject in (*first, *begun))
+        return bool(first) and not plan.moves_at_once and all(states.get(subject) == "joined" for subject in (*first, *begun))
 
     def _obstacle(self, draft: Draft) -> list[Obstacle]:
         """As `migrate preflight` would find it."""
@@ -208,11 +207,7 @@ def _has_begun(subject: Subject, journal: ReadOnlyJournal) -> bool:
     return bool(recorded_method(newest, at_first=newest is not None and subject.state == kinds.lifecycle(subject.kind, newest.method).first))
 
 
-def _strategy(plan: Plan) -> str:
-    return ALL_AT_ONCE if plan.all_at_once is not None else "rolling"
-
-
 def _has_same_frame(plan: Plan, home: Home, *, has_new_apps: bool) -> bool:
     """Whether the owner's order is one for today's strategy and machines. An evening has no place for a further phase."""
     same_machines = {*plan.k3s_machines} == {machine.name for machine in home.converted}
-    return same_machines and (plan.all_at_once is not None) == home.all_at_once and not (home.all_at_once and has_new_apps)
+    return same_machines and plan.moves_at_once == home.all_at_once and not (home.all_at_once and has_new_apps)

@@ -47,7 +47,7 @@ from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.lost_computer.write_ahead import WriteAhead
-from portkey_migrate.moves.readiness.blockers import stranded_apps
+from portkey_migrate.moves.readiness.look_ahead import LookAhead
 from portkey_migrate.moves.rollback.waivers import Waiver, offer_without_talos
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
 from portkey_migrate.moves.subjects.subjects import Subjects
@@ -188,7 +188,7 @@ class Session:
             Forget(subjects.full_lifecycle(subject), subject, FORGOTTEN, self.transitions.execution).fire()
         mark_restored(self.journal, id_)
         trial = self.journal.latest_trials().get(id_)
-        until = "on Talos until `migrate finish` removes it" if subjects.plan.all_at_once is None else "on K3s until the downtime"
+        until = "on K3s until the downtime" if subjects.plan.moves_at_once else "on Talos until `migrate finish` removes it"
         of_trial = [f"Its trial stays {until}."] if trial is not None and trial.is_left else []
         return self._unless_outdated(Outcome(id_, FORGOTTEN, lines=(f"{id_} is {FORGOTTEN}", *of_trial)))
 
@@ -377,7 +377,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
             has_confirm_option=bool(options.confirm),
             on_use=(leases.hold, copies.use),
         )
-        subjects = Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps, before_change=leases.check)
+        subjects = Subjects(plan, journal, clusters, ports, look_ahead=LookAhead, before_change=leases.check)
         write_ahead = WriteAhead(subjects, copies)
         report = events.to_each(write, partial(notices.on_event, subjects=subjects), write_ahead.on_event)
         transitions = Transitions(subjects, report, connections.name != "real", _waiver_of(options), lambda: command.is_stopping, write_ahead)
@@ -418,7 +418,7 @@ def view(
         hmac_key = hmac_keys.load(state, journal.key_digest)
     connections = connections.with_journal(journal, options, hmac_key=hmac_key, finishes=finishes)
     reads = SharedReads(all_namespaces=False)
-    unchecked = Subjects(plan, journal, connections.connect, connections.ports, reads, stranded_apps=stranded_apps)
+    unchecked = Subjects(plan, journal, connections.connect, connections.ports, reads, look_ahead=LookAhead)
     watch = other_migrations.watcher(journal, unchecked.ports.clock, other_migration, lambda side, kind: unchecked.phase_context("").list(side, kind))
     clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False, on_use=(watch,))
     yield Viewer(plan, replace(unchecked, connect=clusters), connections, reads)

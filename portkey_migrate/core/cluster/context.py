@@ -58,6 +58,7 @@ class Context:
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     tasks_ahead: Sequence[Task] = ()  # a preflight of the whole plan counts on what these will bring to Talos. A move never does
     machines_ahead: Collection[str] = ()  # and on these machines of the plan, which join Talos before the subject moves
+    comes_later: bool = False  # the node is asked before its turn, and other items of the plan come first
     waited_for_a_person: float = 0.0  # seconds for which the questions after a start were open
     _asked_at: float | None = None  # of the one that is open now
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)
@@ -86,6 +87,26 @@ class Context:
     def has_target(self) -> bool:
         """Whether the new cluster exists."""
         return "target" in self.systems
+
+    @property
+    def can_ask_talos(self) -> bool:
+        """Whether Talos can be asked now, before the app stops."""
+        return self.has_target and not self.plan.moves_at_once
+
+    @property
+    def can_ask_talos_later(self) -> bool:
+        """Whether Talos does not exist yet, but will before the app stops. A check can then leave its question to the move."""
+        return not self.has_target and not self.plan.moves_at_once
+
+    @property
+    def talos_comes_in_the_downtime(self) -> bool:
+        """Whether Talos will replace K3s while all apps are down, so that only K3s and the plan can answer for it."""
+        return not self.has_target and self.plan.moves_at_once
+
+    @property
+    def clusters_run_together(self) -> bool:
+        """Whether both clusters answer, and can be compared."""
+        return self.can_ask_talos and "source" in self.sides
 
     @property
     def sides(self) -> tuple[str, ...]:

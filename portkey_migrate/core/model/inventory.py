@@ -332,6 +332,11 @@ class AppInventory:
         return COPY if self.platforms.get("source", {}).get("volumes") == "local-path" else REBIND if volume.image else REMOUNT
 
     @property
+    def moves_alone(self) -> bool:
+        """Whether the move was begun while both clusters run. The plan can have got another strategy since."""
+        return self.strategy == ROLLING
+
+    @property
     def copied(self) -> tuple[Volume, ...]:
         """The volumes whose files are copied or exported to new volumes."""
         return tuple(volume for volume in self.volumes if self.way_of(volume) in (COPY, EXPORT))

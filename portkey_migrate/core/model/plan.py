@@ -106,6 +106,11 @@ class App:
     data_on: Mapping[str, str] = field(default_factory=dict)  # each machine of K3s with local data of the app → `disk` or `card`
     after_start: tuple[AfterStart, ...] | None = None  # None: the plan does not say whether a start needs a person
 
+    @property
+    def moves_alone(self) -> bool:
+        """Whether the app moves while both clusters run."""
+        return self.strategy == ROLLING
+
     def database(self, member: str, container: str) -> DatabaseSettings:
         """The settings of a database. `member`: the name of its workload, or its `Member.label`."""
         workload = member.rpartition("/")[2]
@@ -233,7 +238,7 @@ class Cluster:
     kind: str  # k3s | talos
     uid: str = ""  # "": only the pin in the journal counts
     facts: Mapping[str, str] = field(default_factory=dict)  # vip, pods, services, versions
-    products: Mapping[str, str] = field(default_factory=dict)  # `gitops` and `ingress`, see `apps/platform/`
+    products: Mapping[str, str] = field(default_factory=dict)  # `gitops` and `ingress`, see `apps/gitops/platforms.py`
     vms: Mapping[str, int] = field(default_factory=dict)  # the VM ids of its machines that are not among the plan's nodes
     names: PlatformNames = PlatformNames()
     timezone: str = ""  # of the machines of K3s; "": unknown
@@ -328,8 +333,13 @@ class Plan:
         return entry.method if entry is not None else ""
 
     @property
+    def moves_at_once(self) -> bool:
+        """Whether all apps stop together before the first conversion, so that the two clusters never run at the same time."""
+        return self.all_at_once is not None
+
+    @property
     def strategy(self) -> str:
-        return ROLLING if self.all_at_once is None else ALL_AT_ONCE
+        return ALL_AT_ONCE if self.moves_at_once else ROLLING
 
     def strategy_of(self, subject: str) -> str:
         """The strategy by which a subject's method moves it. Only apps have a method for each one."""

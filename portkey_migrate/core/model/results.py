@@ -58,6 +58,9 @@ class CheckResult:
     fixes: tuple[Fix, ...] = ()  # lines to commit or commands to run
     watch: Ref | None = None  # objects whose change can change the result; None: the engine polls
     waits_for: str = ""  # for `not-yet`: the missing condition, as listed in the `waits` of a rehearsal
+    #: The journal stores neither of these.
+    causes: frozenset[str] = field(default=frozenset(), compare=False)  # ids of what was found, beside those of its check
+    parts: tuple[CheckResult, ...] = field(default=(), compare=False, repr=False)  # the results that `worst_of` has joined to this one
 
     @property
     def passes(self) -> bool:
@@ -75,11 +78,14 @@ class CheckResult:
 
     def normal_for(self, seconds: float) -> CheckResult:
         """A copy of a `not-yet` for which screens show `waits_for`, and the message only when the wait takes longer."""
-        return replace(self, values={**self.values, NORMAL_FOR: seconds})
+        return self.changed(values={**self.values, NORMAL_FOR: seconds})
 
     def changed(self, fix: Fixes | None = None, **values: Any) -> CheckResult:
         """A copy with other values in some fields."""
-        return replace(self, fixes=self.fixes if fix is None else _lines(fix), **values)
+        return replace(self, fixes=self.fixes if fix is None else _lines(fix), **{"parts": (), **values})
+
+    def caused_by(self, *causes: str) -> CheckResult:
+        return self.changed(causes=self.causes.union(causes))
 
 
 def ok(why: str = "", **values: Any) -> CheckResult:
@@ -134,7 +140,13 @@ def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
     for result in ranked:
         if ACCEPTED in result.values:
             values[ACCEPTED] = {**values.get(ACCEPTED, {}), **result.values[ACCEPTED]}
-    return worst[0].changed(message="; ".join(messages), values=values, fix=joined_fixes(worst))
+    causes = frozenset[str]().union(*(result.causes for result in worst))
+    return worst[0].changed(message="; ".join(messages), values=values, fix=joined_fixes(worst), causes=causes, parts=tuple(ranked))
+
+
+def merged(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
+    """As `worst_of`, for the results of one check on several nodes. What they have in common is said once."""
+    return worst_of(chain.from_iterable(result.parts or (result,) for result in results), none)
 
 
 def joined_fixes(results: Sequence[CheckResult]) -> list[Fix]:

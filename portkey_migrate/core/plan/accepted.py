@@ -47,7 +47,7 @@ def _of_phase(plan: Plan, name: str, phase: PhaseFile) -> Iterator[Acceptance]:
     for rule, reason in phase.accept.items():
         if rule == ORDER_WORKS:
             yield Acceptance(f"phase/{name}", "order", reason=reason)
-            nodes = (f"node/{node}" for node in plan.nodes if plan.all_at_once is None)
+            nodes = (f"node/{node}" for node in plan.nodes if not plan.moves_at_once)
             yield from (Acceptance(node, "later-machine", reason=reason) for node in nodes if plan.phase_of(node) == name)
         else:
             yield Acceptance(f"phase/{name}", "lint", rule, reason)

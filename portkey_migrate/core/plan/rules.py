@@ -117,7 +117,7 @@ def _addresses_differ(plan: Plan) -> Iterator[Found]:
 
 def _etcd_outlives_a_member(plan: Plan) -> Iterator[Found]:
     """With one or two members, etcd stops when one of them is lost (facts/etcd#two-members)."""
-    if plan.all_at_once is not None:
+    if plan.moves_at_once:
         return
     k3s = servers = {name for name in plan.k3s_machines if not plan.nodes[name].agent}
     talos: set[str] = set()
@@ -136,7 +136,7 @@ def _etcd_outlives_a_member(plan: Plan) -> Iterator[Found]:
 
 def _the_last_k3s_server_goes_last(plan: Plan) -> Iterator[Found]:
     """Without a K3s server, no app can be rolled back (facts/etcd#the-last-server)."""
-    if plan.all_at_once is not None:
+    if plan.moves_at_once:
         return
     left = {f"node/{name}" for name, node in plan.nodes.items() if node.new is None and not node.agent}
     last, items = "", ((phase, item) for phase in plan.phases for row in phase.items for item in row)
@@ -156,7 +156,7 @@ def _every_app_has_its_turn(plan: Plan) -> Iterator[Found]:
 
 def _people_know_of_an_outage(plan: Plan) -> Iterator[Found]:
     """An app with a window has users who notice a downtime, so they should be informed."""
-    for app in plan.apps.values() if plan.all_at_once is None else ():
+    for app in () if plan.moves_at_once else plan.apps.values():
         if app.window is not None and not app.tell:
             yield app.where, "", f"app {app.name} has a window, but no text for its users; add `tell`"
 

@@ -6,23 +6,26 @@ from collections.abc import Iterator, Sequence
 from datetime import timedelta
 from typing import Any
 
+from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.findings import judged, report
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import AppInventory, Ref, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn, worst_of
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import HOUR, MINUTE, listed, shell_line
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage
-from portkey_migrate.data.backup_tools.on_talos import skipped_by_velero
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL, ONLY_READ, coverage_by_claim, unread_kinds
 from portkey_migrate.data.backup_tools.volsync import coverage_by
 from portkey_migrate.data.backups import of_each_backup
-from portkey_migrate.inspection.assignment.objects import Object, read_cluster
+from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, read_cluster
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _NONE_FOUND = f"no backup by {ANY_TOOL} was found"
@@ -35,6 +38,7 @@ _BACK_UP = FileEdit("back up its data, because a move does not replace that: doc
     scenario="backup-31h-old",
     reads=("source",),
     sources="facts/volsync#failed-runs, facts/longhorn#backups, facts/velero#data-of-a-claim",
+    settled_by=("time",),
 )
 def backup_is_fresh(context: Context) -> CheckResult:
     """The newest good backup of each volume, by VolSync, Longhorn or Velero, is so recent that at most one scheduled run was missed since."""
@@ -137,3 +141,22 @@ def _values(context: Context, coverage: Coverage, zone: str = "") -> dict[str, A
 
 def _in_hours(time: timedelta) -> str:
     return text.duration(time.total_seconds(), largest=HOUR, smallest=MINUTE)
+
+
+# ---- whether Velero could save the copies of the volumes, as it has saved the originals (facts/velero#data-of-a-claim) ----
+
+
+def skipped_by_velero(context: Context) -> Iterator[CheckResult]:
+    cluster = read_cluster(context, "source")
+    saved = {ObjectMeta(upload).labels.get("velero.io/pvc-uid") for upload in cluster.list("PodVolumeBackup.velero.io")}
+    for volume in inventory_of(context).copied if saved and context.has_target else ():
+        claim = cluster.get(ObjectKey(CLAIM, volume.namespace, volume.claim))
+        if claim is None or claim["metadata"].get("uid") not in saved:
+            continue
+        chosen = spec_of_copy(claim, volume, context).get(CLASS)
+        for found in context.list("target", "StorageClass"):
+            name = ObjectMeta(found).name
+            is_chosen = name == chosen if chosen else is_default_class(found)
+            if is_chosen and "local-path" in found["provisioner"] and ObjectMeta(found).annotations.get("defaultVolumeType") != "local":
+                command = kubectl_lines(context, "target", ["annotate", "storageclass", name], ["--overwrite", "defaultVolumeType=local"])
+                yield warn(f"StorageClass {name} on Talos creates hostPath volumes, which Velero skips", ["while the app is `planned`:", *command])

@@ -12,7 +12,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage, Tool, time_at
-from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, labels_of
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.storage.longhorn import DRIVER
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -34,20 +34,22 @@ def job_labels(context: Context, claim: Object) -> dict[str, str]:
     name = value_at(claim, "spec.volumeName")
     csi = value_at(context.get(Ref("source", "PersistentVolume", "", name)).object, "spec.csi") if name else None
     volumes = readable(context, "source", _VOLUME) if value_at(csi, "driver") == DRIVER else None
-    of_volume = next((_job_labels(volume) for volume in volumes or () if volume["metadata"]["name"] == value_at(csi, "volumeHandle")), {})
+    of_volume = next((_job_labels(volume) for volume in volumes or () if ObjectMeta(volume).name == value_at(csi, "volumeHandle")), {})
     return {**of_volume, _FROM_CLAIM: "enabled"} if of_volume.keys() - {_DEFAULT_GROUP} else {}
 
 
 def _job_labels(manifest: Object) -> dict[str, str]:
-    return {name: value for name, value in labels_of(manifest).items() if name.startswith(_JOB_LABELS)}
+    return {name: value for name, value in ObjectMeta(manifest).labels.items() if name.startswith(_JOB_LABELS)}
 
 
 def _coverage(cluster: ClusterObjects) -> Iterator[Coverage]:
-    volumes = {volume["metadata"]["name"]: volume for volume in cluster.list(_VOLUME)}
-    backups = grouped((value_at(backup, "status.volumeName") or labels_of(backup).get("backup-volume"), backup) for backup in cluster.list(_BACKUP))
+    volumes = {ObjectMeta(volume).name: volume for volume in cluster.list(_VOLUME)}
+    backups = grouped(
+        (value_at(backup, "status.volumeName") or ObjectMeta(backup).labels.get("backup-volume"), backup) for backup in cluster.list(_BACKUP)
+    )
     for claim in cluster.list(CLAIM):
         csi = value_at(cluster.get(ObjectKey("PersistentVolume", "", value_at(claim, "spec.volumeName"))), "spec.csi") or {}
-        if csi.get("driver") == DRIVER and (volume := volumes.get(csi.get("volumeHandle"))):
+        if csi.get("driver") == DRIVER and (volume := volumes.get(csi.get("volumeHandle", ""))):
             yield _of_volume(name_of(claim), volume, backups.get(csi["volumeHandle"], ()), cluster)
 
 
@@ -69,7 +71,7 @@ def _of_volume(claim: str, volume: Object, backups: Sequence[Object], cluster: C
         since=time_at(max(first, volume, key=_created)),
         problem=problem,
         command=_run_now(first, cluster),
-        failing_job=f"RecurringJob {first['metadata']['name']}" if problem else "",
+        failing_job=f"RecurringJob {ObjectMeta(first).name}" if problem else "",
     )
 
 
@@ -79,12 +81,12 @@ def _created(manifest: Object) -> str:
 
 def _backs_up(job: Object, volume: Object) -> bool:
     groups = (f"recurring-job-group.longhorn.io/{group}" for group in value_at(job, "spec.groups") or ())
-    labels = [f"recurring-job.longhorn.io/{job['metadata']['name']}", *groups]
-    return value_at(job, "spec.task") in ("backup", "backup-force-create") and "enabled" in map(labels_of(volume).get, labels)
+    labels = [f"recurring-job.longhorn.io/{ObjectMeta(job).name}", *groups]
+    return value_at(job, "spec.task") in ("backup", "backup-force-create") and "enabled" in map(ObjectMeta(volume).labels.get, labels)
 
 
 def _problem(volume: Object, backups: Sequence[Object], cluster: ClusterObjects) -> str:
-    target = cluster.get(ObjectKey(_TARGET, volume["metadata"]["namespace"], value_at(volume, "spec.backupTargetName") or "default"))
+    target = cluster.get(ObjectKey(_TARGET, ObjectMeta(volume).namespace, value_at(volume, "spec.backupTargetName") or "default"))
     if (unavailable := condition_of(target, "Unavailable")).get("status") == "True":
         return f"the backup target is unavailable: {unavailable.get('message')}"
     return str(value_at(max(backups, key=_created, default=None), "status.error") or "")

@@ -11,7 +11,7 @@ from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage, Tool, time_at
-from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, labels_of
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, ObjectMeta
 from portkey_migrate.systems.kube.clients import VELERO_CLI
 
 _BACKUP = "Backup.velero.io"
@@ -42,7 +42,7 @@ class _Run(NamedTuple):
         return any(fnmatchcase(namespace, pattern) for pattern in included or ("*",)) and namespace not in excluded
 
     def is_of(self, schedule: Object) -> bool:
-        return bool(labels_of(self.backup).get("velero.io/schedule-name") == schedule["metadata"]["name"])
+        return bool(ObjectMeta(self.backup).labels.get("velero.io/schedule-name") == ObjectMeta(schedule).name)
 
     def saved(self, uid: str) -> list[Object]:
         uploads = self.uploads.get(uid, ()) if self.can_be_restored else ()
@@ -68,11 +68,11 @@ def _coverage(cluster: ClusterObjects) -> Iterator[Coverage]:
 
 def _runs(cluster: ClusterObjects) -> list[_Run]:
     """The oldest first. A Backup that was read from the storage has begun before its object was created."""
-    uploads = grouped((labels_of(upload).get("velero.io/backup-uid"), upload) for upload in chain(*map(cluster.list, _UPLOADS)))
+    uploads = grouped((ObjectMeta(upload).labels.get("velero.io/backup-uid"), upload) for upload in chain(*map(cluster.list, _UPLOADS)))
     runs = []
     for backup in sorted(cluster.list(_BACKUP), key=_began):
         own = uploads.get(backup["metadata"].get("uid"), ())
-        runs.append(_Run(backup, grouped((labels_of(upload).get("velero.io/pvc-uid"), upload) for upload in own)))
+        runs.append(_Run(backup, grouped((ObjectMeta(upload).labels.get("velero.io/pvc-uid"), upload) for upload in own)))
     return runs
 
 
@@ -108,7 +108,7 @@ def _of_claim(claim: Object, runs: Sequence[_Run], schedules: Sequence[Object]) 
 
 def _failed_run(claim: Object, runs: Sequence[_Run]) -> _Run | None:
     """The last Backup for the namespace of a claim, if it has failed."""
-    last = next((run for run in reversed(runs) if run.is_for(claim["metadata"]["namespace"])), None)
+    last = next((run for run in reversed(runs) if run.is_for(ObjectMeta(claim).namespace)), None)
     return last if last is not None and last.has_failed else None
 
 

@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class, 
 from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.model import Change, Fields, Ref, value_at
 from portkey_migrate.core.sizes import MIB
-from portkey_migrate.inspection.storage.postgres import Object
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
 
 _PATIENCE = 240.0  # seconds; the node may have to pull the image of PostgreSQL, which the replica needs anyway

@@ -29,8 +29,9 @@ from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, RunCommand, System
 from portkey_migrate.core.text import visible
 from portkey_migrate.data.cloudnative_pg.room import RoomTrial, trial_pod
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.storage import postgres
-from portkey_migrate.inspection.storage.postgres import CONTAINER, FOLLOWS, OF_CLUSTER, PAUSED, REFUSES_CLIENTS, SYSTEM, Object
+from portkey_migrate.inspection.storage.postgres import CONTAINER, FOLLOWS, OF_CLUSTER, PAUSED, REFUSES_CLIENTS, SYSTEM
 from portkey_migrate.systems.output import parsing
 
 REPLICA, PROMOTION, ADMISSION, SHUTDOWN, RELEASE = "Replica", "Promotion", "Admission", "Shutdown", "Release"

@@ -54,6 +54,7 @@ def _is_left_behind(context: Context, database: Database) -> bool:
     reads=("source",),
     needs_target=False,
     sources="facts/databases#logins",
+    settled_by=("time",),
 )
 def databases_can_be_read(context: Context) -> CheckResult:
     """Each database server accepts a login with which its rows can be counted and dumped."""

@@ -14,12 +14,11 @@ from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.ways import DISK
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.node_folders import way_to_copy
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import CONTROLLERS, annotations_of, labels_of
+from portkey_migrate.inspection.assignment.objects import CONTROLLERS, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import refuse
 from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.inspection.nodes.machine_data import NFS, MachineData
@@ -38,7 +37,7 @@ _COPY_IT = "give it the way `copy` in phases/apps.yaml"
 def with_disks(app: App, volumes: Sequence[Volume], assignment: Assignment, context: Context) -> list[Volume]:
     """The volumes, each with its disk if it has the way `disk`."""
     found = [_with_disk(app, volume, assignment, context) if volume.way == DISK else volume for volume in volumes]
-    for disk in dict.fromkeys(volume.disk for volume in found if volume.disk and app.strategy == ROLLING):
+    for disk in dict.fromkeys(volume.disk for volume in found if volume.disk and app.moves_alone):
         if others := sorted(set(_other_users(app, disk, found, assignment))):
             fix = "in phases/apps.yaml, make one app of all its users with `select`, and give all volumes on it the way `disk`"
             refuse(app, f"{disk} would be taken from {listed(others)}", fix)
@@ -51,14 +50,16 @@ def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Contex
     nodes = {volume.node} if volume.folder else {machine for data in on_machines if data.volume == volume.volume for machine in data.machines}
     if not (folder := volume.folder or local_path(bound)) or len(nodes) != 1:
         refuse(app, f"claim {volume.namespace}/{volume.claim} is no folder of one machine, so its way cannot be {DISK}", _COPY_IT)
-    is_tracked = bound and ("argocd.argoproj.io/tracking-id" in annotations_of(bound) or "argocd.argoproj.io/instance" in labels_of(bound))
+    is_tracked = bound and (
+        "argocd.argoproj.io/tracking-id" in ObjectMeta(bound).annotations or "argocd.argoproj.io/instance" in ObjectMeta(bound).labels
+    )
     # A Kustomization on Talos leaves such a volume out.
     if bound and (is_tracked or deployers.release_of(key) or any(deployer.kind == "Application" for deployer in deployers.of(key))):
         fix = "take it out of the chart or the Application without deleting it, and remove their labels and annotations from it"
         refuse(app, f"Helm or Argo CD would give PersistentVolume {volume.volume} the path of K3s again on Talos", fix)
     (node,) = nodes
     address = address_of(assignment.objects.get(ObjectKey("Node", "", node)))
-    target = _target(app, node, context) if app.strategy == ROLLING else (node, address)
+    target = _target(app, node, context) if app.moves_alone else (node, address)
     members = [f"{member.kind} {member.namespace}/{member.name}" for member in assignment.apps[app.name].workloads]
     first = way_to_copy(folder, nodes, members, Ways(assignment.index)) if volume.folder else ""
     place = read_location(app, f"{node}@{address}", folder, context, f"{first}. Then remove the way `disk`" if first else _COPY_IT)
@@ -68,7 +69,7 @@ def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Contex
 
 def _target(app: App, node: str, context: Context) -> tuple[str, str]:
     """The name and the address of the machine to which the disks of a node are carried."""
-    joined = {found["metadata"]["name"]: address_of(found) for found in context.list("target", "Node")} if context.has_target else {}
+    joined = {ObjectMeta(found).name: address_of(found) for found in context.list("target", "Node")} if context.has_target else {}
     subjects = (item.subject for phase in context.plan.phases for row in phase.items for item in row)
     later = {*dropwhile(lambda subject: subject != f"app/{app.name}", subjects)}
     names, possible = context.plan.node_names, sorted({*joined, *(name for name in context.plan.nodes if f"node/{name}" not in later)} - {node})
@@ -107,10 +108,10 @@ def _obstacles(app: App, place: Location, instead: str) -> Iterator[tuple[str, s
         yield f"the disk also has {place.other_mounts}", f"unmount that and remove it from /etc/fstab, or {instead}"
     if place.clones:
         yield f"{place.clones} has the same UUID, and Talos could mount either", "disconnect the other disk, or give it a new UUID"
-    if app.strategy == ROLLING and ({"nofail", "noauto"}.isdisjoint(place.options.split(",")) or "x-systemd.automount" in place.options):
+    if app.moves_alone and ({"nofail", "noauto"}.isdisjoint(place.options.split(",")) or "x-systemd.automount" in place.options):
         fix = f"in /etc/fstab, give {place.mount} the option nofail, and not x-systemd.automount"
         yield f"the machine has to start without it, and /etc/fstab has {place.options or 'no entry'} for it", fix
-    if app.strategy == ROLLING and app.outage < _MINUTES_TO_CARRY * 60:
+    if app.moves_alone and app.outage < _MINUTES_TO_CARRY * 60:
         yield "the limit for the downtime leaves no time to carry it", FileEdit(to_copy=f"phases/apps.yaml: outage: {_MINUTES_TO_CARRY}m, or more")
 
 

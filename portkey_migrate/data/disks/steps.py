@@ -15,7 +15,6 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.model.talos_settings import minor
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.data.disks.discovery import read_location
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
@@ -128,7 +127,7 @@ def data_disks_can_move(context: Context) -> CheckResult:
         place = read_location(context.app, disk.machine, disk.mount, context)
         if (place.uuid, place.top) != (disk.uuid, disk.top):
             return block(f"{disk} has another UUID, owner or mode than at the preparation", Fix(to_copy=again))
-        if context.app.strategy == ROLLING and (obstacle := _obstacle_on_talos(context, disk)):
+        if context.app.moves_alone and (obstacle := _obstacle_on_talos(context, disk)):
             return block(f"{disk} cannot go to {disk.target_node}: {obstacle}", Fix("correct that, or `node-names` in the plan after", again))
     notes = [
         f"You carry {disk} to {disk.target_node} meanwhile. That adds to the downtime, and requests will fail."

@@ -24,7 +24,7 @@ from portkey_migrate.traffic.external_dns import host_names
 _SHOWN = 8
 
 
-@check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories")
+@check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories", settled_by=("time",))
 def exports_are_elsewhere(context: Context) -> CheckResult:
     """The repository for exports is on no machine that becomes a Talos machine, and is not served by K3s."""
     place, own_name = exports_of(context).repository, platform.node()
@@ -73,7 +73,7 @@ def k3s_objects_are_exported(context: Context) -> CheckResult:
 @check(scenario="export-key-lost", reads=("source",), sources="facts/restic#repositories")
 def everything_is_exported(context: Context) -> CheckResult:
     """All apps are stopped, and the repository still contains the last export of each volume and the objects of K3s."""
-    if context.plan.all_at_once is None:
+    if not context.plan.moves_at_once:
         return skip("the apps move one by one", cluster="source")
     left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", EXPORTED)]
     if left:
@@ -100,7 +100,7 @@ def _last_exports(context: Context) -> dict[str, str]:
     return claims
 
 
-@check(scenario="downtime-too-long", reads=("source",), sources="facts/simplifications#durations")
+@check(scenario="downtime-too-long", reads=("source",), sources="facts/simplifications#durations", settled_by=("time",))
 def downtime_is_within_limit(context: Context) -> CheckResult:
     """The expected downtime of all apps together is not longer than the plan allows."""
     plan = context.plan

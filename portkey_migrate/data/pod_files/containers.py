@@ -15,8 +15,7 @@ from portkey_migrate.core.cluster.programs import Program, programs_of, running_
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.databases.servers import problem_in
-from portkey_migrate.inspection.workloads.in_containers import exec_in
-from portkey_migrate.inspection.workloads.live_entries import live_entries
+from portkey_migrate.inspection.workloads.in_containers import exec_in, live_entries
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 EMPTY_DIR, IMAGE_VOLUME, OWN_FILES = "emptyDir", "volume of the image", "container's own files"

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from pathlib import PurePosixPath
-from typing import Any, Self
+from typing import Self
 
 from portkey_migrate.apps.objects.temporary import LABEL, RemoveTemporary
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
@@ -15,10 +15,9 @@ from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, o
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.relocation.folders import VOLUME, Folder, path_on_node
 from portkey_migrate.data.volumes.claims import POLICY
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.volume_place import path_of, place_of
-
-Object = Mapping[str, Any]
 
 _TO_BE_REMOVED = 120.0  # seconds for the Pod of the provisioner, and for the Pods of a namespace
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 
 from portkey_migrate.apps.volsync import replication_sources
 from portkey_migrate.core.cluster.context import Context
@@ -19,11 +18,10 @@ from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.model.relocation import BackupCache, Destination, LocalVolume, Page, Relocation
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.claims import CLAIM
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.systems.kube import claim_users
 from portkey_migrate.systems.kube.volume_place import place_of
-
-Object = Mapping[str, Any]
 
 #: Their controllers replace a Pod that was deleted.
 RESTARTING = ("Deployment", "StatefulSet")

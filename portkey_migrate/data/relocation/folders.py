@@ -6,9 +6,8 @@ So the Pods of the copy never use the app's claim, and meet none of its namespac
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
 from dataclasses import field, replace
-from typing import Any, ClassVar, Literal, NamedTuple
+from typing import ClassVar, Literal, NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, own_name
@@ -19,10 +18,10 @@ from portkey_migrate.core.model.results import CheckResult, not_yet
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.relocation.discovery import relocation_of
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems.kube.volume_place import place_of
 
-Object = Mapping[str, Any]
 Age = Literal["old", "new"]
 
 VOLUME = "PersistentVolume"

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
 
 from portkey_migrate.core.cluster.drained_pods import controller_of
 from portkey_migrate.core.cluster.selectors import selects_labels
@@ -11,14 +11,12 @@ from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
 from portkey_migrate.data.volumes.separate_copies import is_agent_above
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.nodes.machine_data import Lister, data_folders
 from portkey_migrate.inspection.nodes.on_talos import HOSTNAME
 from portkey_migrate.inspection.nodes.placement import device_of
 from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.systems.kube.volume_place import place_of
-
-Object = Mapping[str, Any]
 
 _PROVISIONED_BY = r"metadata.annotations.pv\.kubernetes\.io/provisioned-by"
 #: These create a Pod again as soon as the fence allows it.
@@ -56,7 +54,7 @@ def reused_path_pattern(volume: Object, classes: Collection[Object]) -> str:
 
 
 def _class_of(volume: Object, classes: Collection[Object]) -> Object | None:
-    return next((found for found in classes if found["metadata"]["name"] == volume["spec"].get("storageClassName")), None)
+    return next((found for found in classes if ObjectMeta(found).name == volume["spec"].get("storageClassName")), None)
 
 
 def repel_each_other(pod: Object, other: Object) -> bool:
@@ -67,9 +65,9 @@ def repel_each_other(pod: Object, other: Object) -> bool:
 def _repels(pod: Object, other: Object) -> bool:
     """A term that selects only some namespaces by their labels is left to the scheduler."""
     for term in value_at(pod, "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution") or ():
-        own = () if "namespaceSelector" in term else (pod["metadata"]["namespace"],)
-        has_namespace = term.get("namespaceSelector") == {} or other["metadata"]["namespace"] in (term.get("namespaces") or own)
-        if has_namespace and term.get("topologyKey") == HOSTNAME and selects_labels(term.get("labelSelector"), labels_of(other)):
+        own = () if "namespaceSelector" in term else (ObjectMeta(pod).namespace,)
+        has_namespace = term.get("namespaceSelector") == {} or ObjectMeta(other).namespace in (term.get("namespaces") or own)
+        if has_namespace and term.get("topologyKey") == HOSTNAME and selects_labels(term.get("labelSelector"), ObjectMeta(other).labels):
             return True
     return False
 

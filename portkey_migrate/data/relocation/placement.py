@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from portkey_migrate.apps.fence_policy import kind_of_fence
@@ -18,13 +18,12 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.relocation.discovery import machines_of_workload, mounting_workloads, relocations_of_task, users_of, volumes_left_behind
 from portkey_migrate.data.relocation.obstacles import OneCluster, repel_each_other, why_pod_stays, why_spec_stays, why_volume_stays
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.on_talos import HOSTNAME
 from portkey_migrate.inspection.nodes.placement import is_selected, place, places_of
 from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.systems.kube.clients import KUBECTL
-
-Object = Mapping[str, Any]
 
 _AFFINITY = "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution"
 

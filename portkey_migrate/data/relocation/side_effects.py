@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from portkey_migrate.apps.after_start.check import needs_you
 from portkey_migrate.core.cluster.context import Context
@@ -18,12 +17,10 @@ from portkey_migrate.data.relocation.discovery import RESTARTING, mounting_workl
 from portkey_migrate.data.relocation.folders import path_on_node
 from portkey_migrate.data.relocation.obstacles import pulls_at_each_start, reused_path_pattern
 from portkey_migrate.data.relocation.placement import node_named
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.systems.kube.volume_place import place_of
 from portkey_migrate.traffic.name_servers import network_of
 from portkey_migrate.traffic.own_connection import names_of_api_servers, own_tunnel
-
-Object = Mapping[str, Any]
 
 
 def side_effects(relocation: Relocation, context: Context) -> Iterator[CheckResult]:
@@ -91,10 +88,10 @@ def _ways_by_node_address(relocation: Relocation, context: Context) -> Iterator[
             yield "the ports of a Pod with hostNetwork"
         for container in containers_of(pod["spec"]):
             yield from (f"hostPort {port['hostPort']}" for port in container.get("ports") or () if port.get("hostPort"))
-        for service in context.list(relocation.side, "Service", pod["metadata"]["namespace"]):
+        for service in context.list(relocation.side, "Service", ObjectMeta(pod).namespace):
             selector = value_at(service, "spec.selector")
-            if selector and selector.items() <= labels_of(pod).items() and _answers_only_at(service, addresses):
-                yield f"Service {service['metadata']['name']} (externalTrafficPolicy: Local)"
+            if selector and selector.items() <= ObjectMeta(pod).labels.items() and _answers_only_at(service, addresses):
+                yield f"Service {ObjectMeta(service).name} (externalTrafficPolicy: Local)"
 
 
 def _answers_only_at(service: Object, addresses: set[str]) -> bool:

@@ -91,7 +91,7 @@ def volume_is_in_use(context: Context) -> CheckResult:
     return ok("the claims exist", cluster="source")
 
 
-@check(data=SAME_VOLUME, scenario="claim-not-bound", reads=("source",), sources="facts/kubernetes#reserved-volumes")
+@check(data=SAME_VOLUME, scenario="claim-not-bound", reads=("source",), sources="facts/kubernetes#reserved-volumes", settled_by=("time",))
 def claim_is_bound(context: Context) -> CheckResult:
     """Each claim of the app on the source is bound to its volume, and the volume to the claim."""
     inventory, wrong = inventory_of(context), []
@@ -123,12 +123,7 @@ def name_problem(volume: Volume) -> str:
     return ""
 
 
-@check(
-    data=SAME_VOLUME,
-    scenario="image-name-not-plain",
-    reads=("source",),
-    sources="docs/decisions/0023",
-)
+@check(data=SAME_VOLUME, scenario="image-name-not-plain", reads=("source",), sources="docs/decisions/0023", settled_by=("time",))
 def image_names_are_plain(context: Context) -> CheckResult:
     """The names of each volume's Ceph pool and image have no characters with a meaning for a shell."""
     images = inventory_of(context).images
@@ -265,7 +260,7 @@ def csi_secrets_are_there(context: Context) -> CheckResult:
     return ok(f"{len(names)} of {len(names)} Secrets exist", **values)
 
 
-@check(data=WITH_DATA, needs_target=False, scenario="volume-shared", sources="facts/ceph#two-writers")
+@check(data=WITH_DATA, needs_target=False, scenario="volume-shared", sources="facts/ceph#two-writers", settled_by=("time",))
 def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     """Only the app's own workloads mount its claims and folders, except for shares, and no other PersistentVolume uses the same image."""
     inventory = inventory_of(context)

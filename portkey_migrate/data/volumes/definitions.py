@@ -23,7 +23,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.claims import CLAIM, CLASS, NOT_COPIED, spec_of_copy
 from portkey_migrate.data.volumes.retention import ProtectCopy, RetainCopy
 from portkey_migrate.inspection.assignment.deployers import deployer_of
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.platform.shared_deployers import resource_name
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.quantities import value_of
@@ -48,11 +48,9 @@ def _is_stated(field: str, claim: Object, context: Context) -> bool:
     entries = (entry for entry in value_at(claim, "metadata.managedFields") or () if entry.get("manager") not in _BINDERS)
     stated = {name.removeprefix("f:") for entry in entries for name in value_at(entry, "fieldsV1.f:spec") or ()}
     if field == "volumeName":
-        return field in stated or "pv.kubernetes.io/bound-by-controller" not in annotations_of(claim)
+        return field in stated or "pv.kubernetes.io/bound-by-controller" not in ObjectMeta(claim).annotations
     if field == CLASS and not stated:
-        return not any(
-            is_default_class(found) and found["metadata"]["name"] == claim["spec"][CLASS] for found in context.list("source", "StorageClass")
-        )
+        return not any(is_default_class(found) and ObjectMeta(found).name == claim["spec"][CLASS] for found in context.list("source", "StorageClass"))
     return field != CLASS or field in stated
 
 
@@ -68,13 +66,19 @@ class KeepFromFlux(ProtectCopy):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         original, copy = context.get(Ref("source", CLAIM, self.namespace, self.claim)).object, observed.object
-        if copy is None or (labels_of(copy).get(RECONCILE) or annotations_of(copy).get(RECONCILE)) == "disabled":
+        if copy is None or (ObjectMeta(copy).labels.get(RECONCILE) or ObjectMeta(copy).annotations.get(RECONCILE)) == "disabled":
             return {}
         may_differ = original is None or (deployer_of(original) and differences(original, copy["spec"], context))
         return {f"metadata.annotations.{escape_key(RECONCILE)}": "disabled"} if may_differ else {}
 
 
-@check(data=("copied",), real_case=_CASE, needs_target=False, sources="facts/kubernetes#fields-that-cannot-change, facts/flux#drift")
+@check(
+    data=("copied",),
+    real_case=_CASE,
+    needs_target=False,
+    sources="facts/kubernetes#fields-that-cannot-change, facts/flux#drift",
+    settled_by=("commit",),
+)
 def claims_fit_their_definitions(context: Context) -> CheckResult:
     """The copy of each claim will be as Git or its chart defines it, or GitOps will leave it alone."""
     results = []
@@ -129,9 +133,9 @@ def _refusals(original: Object, fields: list[str], side: str, context: Context, 
 
     `advised` collects the deployers that have got lines. A key must not stand twice in one Application.
     """
-    key, annotations = ObjectKey(CLAIM, original["metadata"]["namespace"], original["metadata"]["name"]), annotations_of(original)
+    key, annotations = ObjectKey(CLAIM, ObjectMeta(original).namespace, ObjectMeta(original).name), ObjectMeta(original).annotations
     if application := _application_of(original, context):
-        deployer, ignored = f"Application {application['metadata']['name']}", _ignored_by(application, key)
+        deployer, ignored = f"Application {ObjectMeta(application).name}", _ignored_by(application, key)
         fields = [field for field in fields if not any(f"{_pointer(field)}/".startswith(f"{pointer}/") for pointer in ignored)]
         rule = [f"- kind: {CLAIM}", f"  name: {key.name}", "  jsonPointers:", *(f"  - {_pointer(field)}" for field in fields)]
         lines = further_rule(rule) if deployer in advised else lines_to_ignore(application, rule)
@@ -154,7 +158,7 @@ def _refusals(original: Object, fields: list[str], side: str, context: Context, 
 
 def _application_of(claim: Object, context: Context) -> Object | None:
     """The Application that deploys a claim on Talos. That of K3s stands for it until it exists."""
-    name = f"{CLAIM}/{claim['metadata']['namespace']}/{claim['metadata']['name']}"
+    name = f"{CLAIM}/{ObjectMeta(claim).namespace}/{ObjectMeta(claim).name}"
     for side in (side for side in reversed(context.sides) if context.uses("target", ARGOCD) and context.uses(side, ARGOCD)):
         with suppress(NotServed):  # Argo CD is not installed yet
             for application in context.list(side, "Application", context.names(side).argocd_namespace):

@@ -8,7 +8,8 @@ from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.workloads import is_on, owner_of
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.data.volumes.separate_copies import folder_access, is_agent_above
-from portkey_migrate.inspection.nodes.machine_data import OF_LOCAL_PATH, MachineData, Object
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.nodes.machine_data import OF_LOCAL_PATH, MachineData
 from portkey_migrate.inspection.storage.folder_access import host_path_accesses
 from portkey_migrate.inspection.storage.nfs import is_provisioner
 

@@ -9,7 +9,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.inspection.assignment.field_managers import is_exposed_by_hand
-from portkey_migrate.inspection.assignment.objects import Object, ObjectIndex, annotations_of, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectIndex, ObjectMeta
 
 K3S_CHART = "HelmChart.helm.cattle.io"
 DEPLOYER_KINDS = ("Kustomization", "Application", "HelmRelease", K3S_CHART)
@@ -63,7 +63,7 @@ class Deployers:
         manifest = self._index.objects[key]
         if is_exposed_by_hand(manifest):
             return None
-        labels, annotations = labels_of(manifest), annotations_of(manifest)
+        labels, annotations = ObjectMeta(manifest).labels, ObjectMeta(manifest).annotations
         if installer := self._by_flux_label("HelmRelease", "helm", manifest):
             return installer
         if name := annotations.get("meta.helm.sh/release-name"):
@@ -87,7 +87,7 @@ class Deployers:
         """What a workload was installed with: its Helm release, or the instance that its labels name. Otherwise its own key."""
         if release := self.release_of(key):
             return release
-        labels, source = labels_of(self._index.objects[key]), self.source_of(key)
+        labels, source = ObjectMeta(self._index.objects[key]).labels, self.source_of(key)
         instance = labels.get(INSTANCE)
         # Argo CD can set this label on everything that an Application deploys.
         is_of_a_chart = labels.get("app.kubernetes.io/managed-by") == "Helm" or "helm.sh/chart" in labels  # that of Grafana sets only the second
@@ -100,21 +100,23 @@ class Deployers:
         return [found for found in (self.source_of(key), self.release_of(key)) if found is not None and found.kind != RELEASE]
 
     def _by_flux_label(self, kind: str, group: str, manifest: Object) -> ObjectKey | None:
-        labels = labels_of(manifest)
+        labels = ObjectMeta(manifest).labels
         key = ObjectKey(kind, labels.get(f"{group}.toolkit.fluxcd.io/namespace", ""), labels.get(f"{group}.toolkit.fluxcd.io/name", ""))
         return key if key in self._index.objects else None
 
     def _application_of(self, key: ObjectKey, manifest: Object) -> ObjectKey | None:
         """Argo CD marks its objects with an annotation or a label. An Application that has not listed its objects yet is known by its namespace."""
-        tracked = annotations_of(manifest).get("argocd.argoproj.io/tracking-id") or labels_of(manifest).get("argocd.argoproj.io/instance")
+        tracked = ObjectMeta(manifest).annotations.get("argocd.argoproj.io/tracking-id") or ObjectMeta(manifest).labels.get(
+            "argocd.argoproj.io/instance"
+        )
         if tracked:
             return self._applications.get(tracked.partition(":")[0].rpartition("_")[2])
         candidates = self._by_destination.get(key.namespace, []) if key in self._index.workloads else []
-        named = self._applications.get(labels_of(manifest).get(INSTANCE, key.name))
+        named = self._applications.get(ObjectMeta(manifest).labels.get(INSTANCE, key.name))
         return candidates[0] if len(candidates) == 1 else named if named in candidates else None
 
 
 def deployer_of(manifest: Object, kind: str = "Kustomization") -> ObjectKey | None:
     """The object of Flux that has deployed this one (facts/flux#labels)."""
-    labels, group = labels_of(manifest), group_and_kind(kind)[0]
+    labels, group = ObjectMeta(manifest).labels, group_and_kind(kind)[0]
     return ObjectKey(kind, labels.get(f"{group}/namespace", ""), labels[f"{group}/name"]) if labels.get(f"{group}/name") else None

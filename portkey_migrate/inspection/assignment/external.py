@@ -8,20 +8,20 @@ from itertools import product
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.inspection.assignment.objects import Object, ObjectIndex, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectIndex, ObjectMeta
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS, other_backends, rules_of
 
 
 def is_mirrored(endpoint_slice: Object) -> bool:
     """Whether Kubernetes has made an EndpointSlice from Endpoints. It deletes a copy of it (facts/kubernetes#services-without-a-selector)."""
-    return labels_of(endpoint_slice).get("endpointslice.kubernetes.io/managed-by") == "endpointslicemirroring-controller.k8s.io"
+    return ObjectMeta(endpoint_slice).labels.get("endpointslice.kubernetes.io/managed-by") == "endpointslicemirroring-controller.k8s.io"
 
 
 def written_destinations(service: Object, slices: Iterable[Object]) -> list[str]:
     """The name, or the addresses with their ports, that the owner has given a Service. Those of Pods are left out."""
     if name := value_at(service, "spec.externalName"):
         return [name]
-    key = ObjectKey("Service", service["metadata"]["namespace"], service["metadata"]["name"])
+    key = ObjectKey("Service", ObjectMeta(service).namespace, ObjectMeta(service).name)
     found: set[str] = set()
     for endpoint_slice in (one for one in slices if _service_of(one) == key):
         for endpoint, port in product(endpoint_slice.get("endpoints") or (), endpoint_slice.get("ports") or [{}]):
@@ -84,4 +84,4 @@ class ExternalServices:
 
 
 def _service_of(endpoint_slice: Object) -> ObjectKey:
-    return ObjectKey("Service", endpoint_slice["metadata"].get("namespace", ""), labels_of(endpoint_slice).get("kubernetes.io/service-name", ""))
+    return ObjectKey("Service", ObjectMeta(endpoint_slice).namespace, ObjectMeta(endpoint_slice).labels.get("kubernetes.io/service-name", ""))

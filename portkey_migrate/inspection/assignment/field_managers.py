@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 
 _EXPOSE = "kubectl-expose"
 #: A server-side apply has the manager `kubectl`.
@@ -21,7 +21,7 @@ def managers_of(manifest: Object) -> set[str]:
 def kubectl_creators(manifest: Object) -> set[str]:
     """The commands of kubectl that can have created an object. There are none if Helm, GitOps or K3s has it."""
     managers = managers_of(manifest)
-    has_deployer = any(map(_DEPLOYING.match, managers)) or any(name in annotations_of(manifest) for name in _OF_DEPLOYERS)
+    has_deployer = any(map(_DEPLOYING.match, managers)) or any(name in ObjectMeta(manifest).annotations for name in _OF_DEPLOYERS)
     return set() if has_deployer else managers & _CREATING
 
 

@@ -13,7 +13,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import REMOUNT
 from portkey_migrate.core.plan.secrets import is_secret_key
 from portkey_migrate.inspection.assignment.deployers import Deployers
-from portkey_migrate.inspection.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
+from portkey_migrate.inspection.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, ObjectMeta, has_prefix, is_common_namespace, prefixes
 from portkey_migrate.inspection.assignment.platform_parts import main_image
 from portkey_migrate.inspection.assignment.references import References
 from portkey_migrate.inspection.assignment.token_logins import token_logins
@@ -174,7 +174,7 @@ class Grouping:
     def _join_labels(self) -> None:
         """Joins what is part of the same thing by its labels. Some owners give all their apps one such label."""
         loose = [key for key in self._groups if self._deployers.installation_of(key) == key]
-        labelled = ((labels_of(self._index.objects[key]), key) for key in loose)
+        labelled = ((ObjectMeta(self._index.objects[key]).labels, key) for key in loose)
         names = ((labels.get(_PART_OF) or (None if self._is_store(key) else labels.get(_NAME)), key) for labels, key in labelled)
         for (_, name), keys in grouped(((key.namespace, name), key) for name, key in names if name).items():
             groups = self._groups_of(keys)

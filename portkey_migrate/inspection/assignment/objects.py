@@ -31,6 +31,17 @@ if TYPE_CHECKING:
 Object = Mapping[str, Any]
 
 
+class ObjectMeta:
+    """The name, the labels and the annotations of an object. The API server leaves out those that are empty."""
+
+    def __init__(self, manifest: Object) -> None:
+        metadata = manifest["metadata"]
+        self.name: str = metadata.get("name", "")  # the template of a Pod has none
+        self.namespace: str = metadata.get("namespace", "")
+        self.labels: Mapping[str, str] = metadata.get("labels") or {}
+        self.annotations: Mapping[str, str] = metadata.get("annotations") or {}
+
+
 class ClusterObjects(Mapping[ObjectKey, Object]):
     """The objects of one cluster. Secrets have no values, but ConfigMaps and environment variables do: never print a manifest."""
 
@@ -116,17 +127,9 @@ def short_kind(key: ObjectKey) -> str:
     return key.kind.partition(".")[0]
 
 
-def labels_of(manifest: Object) -> Mapping[str, str]:
-    return manifest["metadata"].get("labels") or {}
-
-
-def annotations_of(manifest: Object) -> Mapping[str, str]:
-    return manifest["metadata"].get("annotations") or {}
-
-
 def unmarked(manifest: Object) -> Object:
     """An object as if `migrate` had not created it. An index passes over such objects, which on Talos include the apps."""
-    annotations = {name: value for name, value in annotations_of(manifest).items() if name != MADE_BY}
+    annotations = {name: value for name, value in ObjectMeta(manifest).annotations.items() if name != MADE_BY}
     return {**manifest, "metadata": {**manifest["metadata"], "annotations": annotations}}
 
 
@@ -184,7 +187,9 @@ class ObjectIndex:
         self._named = grouped(((short_kind(key).lower(), key.namespace, key.name), key) for key in self.objects)
         self.owners = {key: owner for key, manifest in self.objects.items() if (owner := self._owner(key, manifest))}
         self._tops = {key: self._top(key) for key in self.owners}
-        self.made_by_migrate = {key for key in self.objects if any(MADE_BY in annotations_of(self.objects[link]) for link in (key, self.top(key)))}
+        self.made_by_migrate = {
+            key for key in self.objects if any(MADE_BY in ObjectMeta(self.objects[link]).annotations for link in (key, self.top(key)))
+        }
         claims = [self.objects[key] for key in self.made_by_migrate if key.kind == "PersistentVolumeClaim"]
         self.made_by_migrate |= self.objects.keys() & {
             ObjectKey("PersistentVolume", "", value_at(claim, "spec.volumeName") or "") for claim in claims

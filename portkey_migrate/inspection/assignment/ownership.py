@@ -13,7 +13,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS, INSTANCE, Deployers
 from portkey_migrate.inspection.assignment.external import ExternalServices
-from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectIndex, is_common_namespace, labels_of, prefixes, short_kind
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectIndex, ObjectMeta, is_common_namespace, prefixes, short_kind
 from portkey_migrate.inspection.assignment.platform_parts import is_platform_object
 from portkey_migrate.inspection.assignment.references import POD_SELECTORS, References, subjects_of
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS, other_backends, rules_of
@@ -73,7 +73,7 @@ class Ownership:
                 self._spread(user, services.difference(self.users) if user == LEFT_BEHIND else services)
 
     def _note_workload(self, key: ObjectKey, users: Collection[str]) -> None:
-        labels = [labels_of(self._index.objects[key]), *(pods.labels for pods in self._index.workloads.get(key, ()))]
+        labels = [ObjectMeta(self._index.objects[key]).labels, *(pods.labels for pods in self._index.workloads.get(key, ()))]
         names = {key.name, *users, *(found[label] for found in labels for label in _NAMING_LABELS if label in found)}
         release, source = self._deployers.release_of(key), self._deployers.source_of(key)
         for place in (key.namespace, release, source, *((key.namespace, name) for name in names)):
@@ -137,7 +137,7 @@ class Ownership:
             return ()  # its Service leads to no workload
         if key.kind.endswith(".velero.io") and not self._saves_only(manifest, by_place.get(source, set())):
             source = None
-        labels = labels_of(manifest)
+        labels = ObjectMeta(manifest).labels
         names = (*(labels[label] for label in _NAMING_LABELS if label in labels), *prefixes(key.name))
         places = (*((key.namespace, name) for name in names), source, None if is_common_namespace(key.namespace) else key.namespace)
         if only := next((users for place in places if len(users := by_place.get(place, ())) == 1), None):
@@ -155,7 +155,7 @@ class Ownership:
 
     def _is_rendered_with_platform(self, key: ObjectKey) -> bool:
         """Whether the chart of an object also has a workload of the platform. Argo CD renders charts without a release."""
-        labels = labels_of(self._index.objects[key])
+        labels = ObjectMeta(self._index.objects[key]).labels
         is_of_a_chart = "Helm" in (labels.get("app.kubernetes.io/managed-by"), labels.get("heritage"))
         return is_of_a_chart and PLATFORM in self._by_place.get((key.namespace, labels.get(INSTANCE)), ())
 

@@ -13,74 +13,11 @@ from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.known_products import ROWS
 from portkey_migrate.inspection.assignment.deployers import K3S_CHART, Deployers
-from portkey_migrate.inspection.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
+from portkey_migrate.inspection.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, ObjectMeta, Pods, prefixes, short_kind
 from portkey_migrate.inspection.assignment.references import References, subjects_of
 
-#: Each product with the ends of its images' names. A pattern matches whole parts of the path, so `reflector` is not `mdns-reflector`.
-PRODUCTS: Mapping[str, str] = {
-    # Network
-    "coredns": "coredns coredns-coredns k8s-dns-node-cache",
-    "cilium": "cilium/* cilium-cilium cilium-operator*",
-    "calico": "calico/* tigera/operator",
-    "flannel": "flannel flannel-cni-plugin",
-    "multus": "multus-cni",
-    "kube-vip": "kube-vip kube-vip-*",
-    "klipper-lb": "klipper-lb",
-    "metallb": "metallb/* metallb-controller metallb-speaker",
-    "traefik": "traefik library-traefik",
-    "ingress-nginx": "ingress-nginx/* nginx-ingress-controller",
-    "nginx-ingress": "nginx/nginx-ingress",
-    "haproxy-ingress": "haproxytech/kubernetes-ingress haproxy-ingress",
-    "envoy": "envoyproxy/gateway",
-    "contour": "projectcontour/contour",
-    "istio": "istio/pilot istio/proxyv2 istio/ztunnel istio/install-cni",
-    "linkerd": "linkerd/*",
-    "tailscale-operator": "tailscale/k8s-operator",
-    # Storage and backups
-    "local-path-provisioner": "local-path-provisioner local-volume-provisioner",
-    "nfs-subdir-external-provisioner": "nfs-subdir-external-provisioner nfs-client-provisioner",
-    "csi-driver-nfs": "nfsplugin",
-    "csi-driver-smb": "smbplugin",
-    "longhorn": "longhornio/* longhornio-*",
-    "rook": "rook/ceph ceph/ceph",
-    "cephcsi": "cephcsi/*",
-    "openebs": "openebs/*",
-    "democratic-csi": "democratic-csi",
-    "snapshot-controller": "snapshot-controller snapshot-validation-webhook",
-    "volsync": "backube/volsync",
-    "velero": "velero/*",
-    # Deployment, certificates and secrets
-    "argocd": "argoproj/argocd argocd-image-updater",
-    "flux-system": "fluxcd/* flux-operator",
-    "klipper-helm": "klipper-helm",
-    "rancher": "rancher/rancher rancher/rancher-* rancher/fleet rancher/fleet-agent",
-    "cert-manager": "cert-manager-* trust-manager",
-    "external-secrets": "external-secrets",
-    "sealed-secrets": "sealed-secrets-controller",
-    "reflector": "emberstack/kubernetes-reflector kubernetes-replicator",
-    "reloader": "stakater/reloader",
-    "kyverno": "kyverno/*",
-    # Nodes
-    "metrics-server": "metrics-server",
-    "kured": "kured",
-    "system-upgrade-controller": "system-upgrade-controller",
-    "descheduler": "descheduler",
-    "keda": "kedacore/*",
-    "vpa": "autoscaling/vpa-*",
-    "spegel": "spegel",
-    "kubelet-csr-approver": "kubelet-csr-approver",
-    "node-feature-discovery": "node-feature-discovery",
-    "node-problem-detector": "node-problem-detector",
-    "device-plugin": "*-device-plugin intel-gpu-plugin intel-deviceplugin-operator",
-    # Operators and monitoring
-    "cloudnative-pg": "cloudnative-pg/cloudnative-pg cloudnative-pg/plugin-barman-cloud",
-    "mariadb-operator": "mariadb-operator",
-    "gha-runner-scale-set-controller": "gha-runner-scale-set-controller",
-    "prometheus-operator": "prometheus-operator",
-    "kube-state-metrics": "kube-state-metrics",
-    "node-exporter": "node-exporter",
-}
 #: Products that are installed beside apps, in the release of a monitoring stack. Their neighbours are no platform because of them.
 _BESIDE_APPS = frozenset({"prometheus-operator", "kube-state-metrics", "node-exporter", "agent", "prometheus"})
 #: Images beside that of a CSI driver or a controller, often before it.
@@ -105,7 +42,7 @@ _MADE_FOR_TAILSCALE = "tailscale.com/managed"
 def product_of_image(image: str) -> str:
     """The product of the platform that an image belongs to; "" if none."""
     name = f"/{image_name(image)}"
-    return next((product for product, patterns in PRODUCTS.items() for pattern in patterns.split() if fnmatchcase(name, f"*/{pattern}")), "")
+    return next((product.name for product in ROWS if any(fnmatchcase(name, f"*/{pattern}") for pattern in product.images.split())), "")
 
 
 def main_image(pods: Pods) -> str:
@@ -121,7 +58,7 @@ def is_platform_object(key: ObjectKey, index: ObjectIndex) -> bool:
         short_kind(key) in _KINDS
         or key.kind.endswith(_GROUPS)
         or key.kind in _RENAMED_KINDS
-        or "kubernetes.io/bootstrapping" in labels_of(manifest)
+        or "kubernetes.io/bootstrapping" in ObjectMeta(manifest).labels
         or (key.kind in ("ClusterRole", "ClusterRoleBinding") and key.name.startswith("system:"))
         or (key.kind == "PriorityClass" and key.name.startswith("system-"))
         or (key.kind, key.name) == ("ConfigMap", "kube-root-ca.crt")
@@ -139,7 +76,7 @@ def _installs_a_chart(account: ObjectKey, index: ObjectIndex) -> bool:
 
 def _is_generated_token(key: ObjectKey, manifest: Mapping[str, Any]) -> bool:
     """Before 1.24, Kubernetes made a Secret for each ServiceAccount. A token with any other name was requested for an app."""
-    return key.name.rpartition("-token-")[0] == annotations_of(manifest).get("kubernetes.io/service-account.name")
+    return key.name.rpartition("-token-")[0] == ObjectMeta(manifest).annotations.get("kubernetes.io/service-account.name")
 
 
 def platform_workloads(index: ObjectIndex, references: References, deployers: Deployers) -> dict[ObjectKey, str]:
@@ -174,7 +111,7 @@ def _product(key: ObjectKey, index: ObjectIndex, references: References) -> str:
         return next((product for pods in templates if (product := product_of_image(main_image(pods)))), short_kind(key).lower())
     if not templates:
         return ""
-    if _MADE_FOR_TAILSCALE in labels_of(index.objects[key]):
+    if _MADE_FOR_TAILSCALE in ObjectMeta(index.objects[key]).labels:
         return "tailscale-operator"
     product = product_of_image(main_image(templates[0]))
     serves_the_lan = product == "coredns" and key.namespace != "kube-system"

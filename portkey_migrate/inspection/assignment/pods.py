@@ -7,7 +7,7 @@ from portkey_migrate.core.cluster.drained_pods import carries_traffic, interrupt
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.inspection.assignment.assignment import Assignment, Place
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 
 
@@ -37,8 +37,8 @@ def interrupted_apps(context: Context, side: str, node: str) -> list[str]:
 
 def _place_of(assignment: Assignment, pod: Object) -> Place | None:
     """A Pod that was created or deleted between two lists is found by its owner."""
-    namespace, (kind, owner) = pod["metadata"]["namespace"], owner_of(pod)
-    key = assignment.index.find(kind, namespace, owner) or assignment.index.find("Pod", namespace, pod["metadata"]["name"])
+    namespace, (kind, owner) = ObjectMeta(pod).namespace, owner_of(pod)
+    key = assignment.index.find(kind, namespace, owner) or assignment.index.find("Pod", namespace, ObjectMeta(pod).name)
     if key is None:
         return None
     workload = key if key in assignment.index.workloads else assignment.index.top(key)
@@ -49,5 +49,5 @@ def _runs_moved_app(context: Context, app: str, pod: Object) -> bool:
     inventory = context.remembered(f"recorded inventory of {app}", lambda: context.migration.recorded(f"app/{app}"))
     if not isinstance(inventory, AppInventory):
         return False
-    members = (member for member in inventory.members if member.namespace == pod["metadata"]["namespace"])
+    members = (member for member in inventory.members if member.namespace == ObjectMeta(pod).namespace)
     return any(name_of(pod) in map(name_of, context.pods(member.ref("target"))) for member in members)

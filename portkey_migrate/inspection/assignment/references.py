@@ -17,7 +17,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import kind_name
-from portkey_migrate.inspection.assignment.objects import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
+from portkey_migrate.inspection.assignment.objects import CLAIM, LabelIndex, Object, ObjectIndex, ObjectMeta, short_kind
 from portkey_migrate.inspection.network.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS, TRAEFIK_GROUPS, other_backends, parts_of, rules_of
 
 #: Kinds that select Pods of their namespace, with the path of their LabelSelector.
@@ -79,7 +79,7 @@ class References:
     def __init__(self, index: ObjectIndex) -> None:
         self._index = index
         self.companions: dict[ObjectKey, set[ObjectKey]] = defaultdict(set)
-        self._services = LabelIndex((key, labels_of(index.objects[key])) for key in index.of_kind("Service"))
+        self._services = LabelIndex((key, ObjectMeta(index.objects[key]).labels) for key in index.of_kind("Service"))
         self._named_in: dict[tuple[str, str], set[ObjectKey]] = {}
         numbered = ((claim, *claim.name.rpartition("-")) for claim in index.of_kind(CLAIM))
         self._claims_by_template = grouped(((claim.namespace, template), claim) for claim, template, _, ordinal in numbered if ordinal.isdigit())
@@ -145,14 +145,14 @@ class References:
             self._link(key, self._index.find(kind, namespace or key.namespace, name))
 
     def _service(self, key: ObjectKey, service: Object) -> None:
-        if annotations := annotations_of(service):
+        if annotations := ObjectMeta(service).annotations:
             self._annotations_of_route(key, annotations)
         if selector := value_at(service, "spec.selector"):
             for workload in self._index.pod_labels.select(key.namespace, {"matchLabels": selector}):
                 self._link(workload, key)
 
     def _endpoints(self, key: ObjectKey, endpoints: Object) -> None:
-        self._link(ObjectKey("Service", key.namespace, labels_of(endpoints).get("kubernetes.io/service-name", key.name)), key)
+        self._link(ObjectKey("Service", key.namespace, ObjectMeta(endpoints).labels.get("kubernetes.io/service-name", key.name)), key)
 
     def _binding(self, key: ObjectKey, binding: Object) -> None:
         self._needs(key, value_at(binding, "roleRef.kind") or "", value_at(binding, "roleRef.name"))
@@ -175,7 +175,7 @@ class References:
         workload = key if key in self._index.workloads else self._index.top(key)
         self._needs(workload, "Service", value_at(stateful_set, "spec.serviceName"))
         for template in value_at(stateful_set, "spec.volumeClaimTemplates") or []:
-            for claim in self._claims_by_template.get((key.namespace, f"{template['metadata']['name']}-{key.name}"), ()):
+            for claim in self._claims_by_template.get((key.namespace, f"{ObjectMeta(template).name}-{key.name}"), ()):
                 self._link(workload, claim)
 
     def _route(self, key: ObjectKey, route: Object) -> None:
@@ -196,7 +196,7 @@ class References:
                 self._needs(key, kind, name, namespace)
         for service in (service for rule in value_at(route, "spec.routes") or [] for service in rule.get("services") or []):
             self._needs_of_traefik(key, f"ServersTransport{variant}", service.get("serversTransport") or "", service.get("namespace") or "")
-        self._annotations_of_route(key, annotations_of(route))
+        self._annotations_of_route(key, ObjectMeta(route).annotations)
 
     def _annotations_of_route(self, key: ObjectKey, annotations: Mapping[str, str]) -> None:
         self._needs(key, "Issuer", annotations.get("cert-manager.io/issuer"))

@@ -14,7 +14,7 @@ from portkey_migrate.core.model import App, Selector, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.deployers import kustomization_contents
 from portkey_migrate.inspection.assignment.external import ExternalServices
-from portkey_migrate.inspection.assignment.objects import CONTROLLERS, LabelIndex, ObjectIndex, is_common_namespace, labels_of, short_kind
+from portkey_migrate.inspection.assignment.objects import CONTROLLERS, LabelIndex, ObjectIndex, ObjectMeta, is_common_namespace, short_kind
 
 #: The kinds that an app has without `select` and `members`. Plans rely on exactly these.
 _BY_DEFAULT = ("Deployment", "StatefulSet", "CronJob")
@@ -51,7 +51,7 @@ class Selecting:
 
     def __init__(self, index: ObjectIndex, platform: Collection[ObjectKey], gitops: str) -> None:
         self._index, self._platform, self._gitops = index, platform, gitops
-        self._labels = LabelIndex((key, labels_of(index.objects[key])) for key in index.workloads)
+        self._labels = LabelIndex((key, ObjectMeta(index.objects[key]).labels) for key in index.workloads)
         self._applications = {key.name: index.objects[key] for key in index.of_kind("Application")}
         self._by_name = grouped((key.name, key) for key in dict.fromkeys([*index.of_kind(*CONTROLLERS[:4], "Kustomization"), *index.workloads]))
 

@@ -12,6 +12,7 @@ from portkey_migrate.core.cluster.named_addresses import networks_in
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.talos_settings import DEFAULT_NETWORKS
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.systems.talos.documents import documents_of
 
 #: K3s and Talos give each node a part of the second size, from a network of the first.
@@ -48,7 +49,7 @@ def pods_of(context: Context, side: str) -> list[IPv4Network]:
 
 def service_network(services: Sequence[Mapping[str, Any]]) -> IPv4Network | None:
     """The API server has the first address. Only the newest clusters tell the size."""
-    api = (found for found in services if (found["metadata"]["namespace"], found["metadata"]["name"]) == ("default", "kubernetes"))
+    api = (found for found in services if (ObjectMeta(found).namespace, ObjectMeta(found).name) == ("default", "kubernetes"))
     first = networks_in(str(value_at(next(api, None), "spec.clusterIP")))
     if not first:
         return None
@@ -68,7 +69,7 @@ def services_of(context: Context, side: str) -> IPv4Network | None:
 
 
 def _can_ask_talos(context: Context) -> bool:
-    return context.has_target and (context.plan.all_at_once is None or context.migration.reached(context.subject, "transferred"))
+    return context.can_ask_talos or (context.has_target and context.migration.reached(context.subject, "transferred"))
 
 
 def _planned(plan: Plan, use: str) -> list[IPv4Network]:

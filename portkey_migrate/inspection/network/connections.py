@@ -11,9 +11,9 @@ from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.inspection.assignment.objects import Pods, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, Pods
 from portkey_migrate.inspection.assignment.reading import read_assignment
-from portkey_migrate.inspection.network.network_policies import Connection, End, Manifest, Port
+from portkey_migrate.inspection.network.network_policies import Connection, End, Port
 from portkey_migrate.inspection.network.route_addresses import TRAEFIK, controller_service
 
 INGRESS_CONTROLLER = "the ingress controller"
@@ -51,12 +51,12 @@ class Connections:
         service = controller_service(self._context, side, self._context.plan.platforms.get(side, {}).get("ingress", TRAEFIK))
         if service is None or not (selector := value_at(service, "spec.selector")):
             return None
-        namespace = service["metadata"]["namespace"]
-        pod = next((pod for pod in self._context.list(side, "Pod", namespace) if selector.items() <= labels_of(pod).items()), None)
+        namespace = ObjectMeta(service).namespace
+        pod = next((pod for pod in self._context.list(side, "Pod", namespace) if selector.items() <= ObjectMeta(pod).labels.items()), None)
         if value_at(pod, "spec.hostNetwork"):
             return None
         labels = value_at(self._context.get(ObjectKey("Namespace", "", namespace).ref(side)).object, "metadata.labels") or {}
-        return End(INGRESS_CONTROLLER, namespace, labels, labels_of(pod) if pod else selector)
+        return End(INGRESS_CONTROLLER, namespace, labels, ObjectMeta(pod).labels if pod else selector)
 
     def _end(self, name: str, namespace: str, labels: Mapping[str, str]) -> End:
         return End(name, namespace, value_at(self._assignment.objects.get(ObjectKey("Namespace", "", namespace)), "metadata.labels") or {}, labels)
@@ -88,7 +88,7 @@ def _uses_cluster_dns(pods: Pods) -> bool:
     return pods.spec.get("dnsPolicy") not in ("Default", "None")
 
 
-def _target_of(port: Manifest, pods: Pods) -> Port:
+def _target_of(port: Object, pods: Pods) -> Port:
     """A policy sees the port of the Pod, and not that of its Service."""
     target = port.get("targetPort", port["port"])
     protocol = port.get("protocol", "TCP")

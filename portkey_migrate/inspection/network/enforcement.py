@@ -11,7 +11,6 @@ from typing import NamedTuple
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Plan, Task
 from portkey_migrate.inspection.network.plugins import CILIUM, cilium_settings, enforcer_in, policy_enforcer
-from portkey_migrate.inspection.nodes.talos_nodes import talos_runs
 from portkey_migrate.systems.k3s.node_options import options_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of
 
@@ -38,7 +37,7 @@ def enforcement_on_k3s(context: Context) -> Enforcement:
 def enforcement_on_talos(context: Context) -> Enforcement | None:
     """None: the role of `migrate` may not list DaemonSets."""
     plan = context.plan
-    if not talos_runs(context):
+    if not context.can_ask_talos:
         return _of_tasks(plan.tasks.values(), plan) or _of_machines(plan)
     running = _running(context, "target")
     return running if running is None or running.program else _of_tasks(context.tasks_ahead, plan) or running

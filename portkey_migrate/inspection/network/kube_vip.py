@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.model import value_at
-from portkey_migrate.inspection.workloads.live_entries import live_entries
+from portkey_migrate.inspection.workloads.in_containers import live_entries
 from portkey_migrate.systems.kube.secret import is_masked
 
 _VARIABLES = ("address", "vip_address")  # of newer and of older versions

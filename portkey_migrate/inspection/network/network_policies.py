@@ -12,8 +12,7 @@ from portkey_migrate.core.cluster.selectors import selector_keys, selects_labels
 from portkey_migrate.core.model import AppInventory, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import digest_of
-
-Manifest = Mapping[str, Any]
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 
 INGRESS = "ingress"
 EGRESS = "egress"
@@ -32,33 +31,33 @@ def policies_of(inventory: AppInventory) -> list[tuple[str, str, str]]:
     return [(kind, namespace, name) for kind, namespace, name in places if kind == "NetworkPolicy" or is_other_policy(kind)]
 
 
-def rules_of(policy: Manifest) -> dict[str, Any]:
+def rules_of(policy: Object) -> dict[str, Any]:
     """The field paths and values of what a policy says."""
     return {path: value for path, value in flatten(policy.get("spec") or {}, "spec").items() if value not in ({}, [])}
 
 
-def digest_of_rules(policy: Manifest) -> str:
+def digest_of_rules(policy: Object) -> str:
     return digest_of(rules_of(policy))
 
 
-def applies_to(policy: Manifest, labels: Mapping[str, str]) -> bool:
+def applies_to(policy: Object, labels: Mapping[str, str]) -> bool:
     """Whether a policy selects a Pod of its namespace."""
     return selects_labels(value_at(policy, "spec.podSelector") or {}, labels)
 
 
-def restricts_callers(policy: Manifest) -> bool:
+def restricts_callers(policy: Object) -> bool:
     """Whether the Pods that a policy selects accept only the connections that some policy allows."""
     return "Ingress" in (value_at(policy, "spec.policyTypes") or ["Ingress"])
 
 
-def allows_calls_by_labels(policy: Manifest, namespace: str, labels: Mapping[str, str]) -> bool:
+def allows_calls_by_labels(policy: Object, namespace: str, labels: Mapping[str, str]) -> bool:
     """Whether a rule for egress names a Pod by its labels. Any `namespaceSelector` is taken to select the namespace of the Pod."""
     called = (peer for rule in value_at(policy, "spec.egress") or () for peer in (rule or {}).get("to") or ())
     selectors = (peer.get("podSelector") for peer in called if "namespaceSelector" in peer or policy["metadata"].get("namespace") == namespace)
     return any(selector and selects_labels(selector, labels) and not selects_labels(selector, {}) for selector in selectors)
 
 
-def pod_keys(policy: Manifest) -> set[str]:
+def pod_keys(policy: Object) -> set[str]:
     """The keys of the Pod labels that a policy looks at."""
     return {
         *selector_keys(value_at(policy, "spec.podSelector")),
@@ -66,12 +65,12 @@ def pod_keys(policy: Manifest) -> set[str]:
     }
 
 
-def namespace_keys(policy: Manifest) -> set[str]:
+def namespace_keys(policy: Object) -> set[str]:
     """The keys of the namespace labels that a policy looks at."""
     return {key for peer in peers(policy) for key in selector_keys(peer.get("namespaceSelector"))}
 
 
-def peers(policy: Manifest) -> Iterator[Manifest]:
+def peers(policy: Object) -> Iterator[Object]:
     for rules, side in (("spec.ingress", "from"), ("spec.egress", "to")):
         yield from (peer for rule in value_at(policy, rules) or () for peer in (rule or {}).get(side) or ())
 
@@ -107,8 +106,8 @@ class Rule(NamedTuple):
     policy: ObjectKey
     direction: str
     position: int
-    peers: Sequence[Manifest]  # empty: everybody
-    ports: Sequence[Manifest]  # empty: all
+    peers: Sequence[Object]  # empty: everybody
+    ports: Sequence[Object]  # empty: all
 
     def selects(self, end: End) -> bool:
         """Whether the rule admits these Pods, whatever their addresses are."""
@@ -140,25 +139,25 @@ def _lies_in(network: str, others: Iterable[str]) -> bool:
     return any(part[0] in whole and part[-1] in whole for whole in wholes)
 
 
-def directions_of(policy: Manifest) -> list[str]:
+def directions_of(policy: Object) -> list[str]:
     return [*map(str.lower, value_at(policy, "spec.policyTypes") or [INGRESS, *([EGRESS] if value_at(policy, "spec.egress") else [])])]
 
 
-def rules_in(policy: Manifest, direction: str) -> Iterator[Rule]:
-    key = ObjectKey("NetworkPolicy", policy["metadata"]["namespace"], policy["metadata"]["name"])
+def rules_in(policy: Object, direction: str) -> Iterator[Rule]:
+    key = ObjectKey("NetworkPolicy", ObjectMeta(policy).namespace, ObjectMeta(policy).name)
     for position, rule in enumerate(value_at(policy, f"spec.{direction}") or ()):
         yield Rule(key, direction, position, value_at(rule, PEERS[direction]) or (), value_at(rule, "ports") or ())
 
 
-def rules_for(policies: Iterable[Manifest], end: End, direction: str, port: Port) -> list[Rule] | None:
+def rules_for(policies: Iterable[Object], end: End, direction: str, port: Port) -> list[Rule] | None:
     """The rules of which one has to admit a connection of these Pods. None: no policy restricts them."""
-    beside = (policy for policy in policies if policy["metadata"]["namespace"] == end.namespace)
+    beside = (policy for policy in policies if ObjectMeta(policy).namespace == end.namespace)
     selecting = [policy for policy in beside if direction in directions_of(policy) and applies_to(policy, end.labels)]
     rules = chain.from_iterable(rules_in(policy, direction) for policy in selecting)
     return [rule for rule in rules if rule.has_port(port)] if selecting else None
 
 
-def refuses_somebody(policy: Manifest, direction: str) -> bool:
+def refuses_somebody(policy: Object, direction: str) -> bool:
     """Many charts have a policy that only lists the ports of their own program, and admits everybody there."""
     rules = [*rules_in(policy, direction)]
     return direction in directions_of(policy) and (not rules or any(rule.peers or (direction == EGRESS and rule.ports) for rule in rules))

@@ -8,6 +8,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.model.relays import OF_ONE_POD
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 
 CILIUM = "cilium"
@@ -38,7 +39,7 @@ def enforcer_in(texts: Sequence[str]) -> str:
 
 
 def cilium_settings(context: Context, side: str) -> Mapping[str, str]:
-    maps = (found for found in readable(context, side, "ConfigMap") or () if found["metadata"]["name"] == "cilium-config")
+    maps = (found for found in readable(context, side, "ConfigMap") or () if ObjectMeta(found).name == "cilium-config")
     return next((found.get("data") or {} for found in maps), {})
 
 

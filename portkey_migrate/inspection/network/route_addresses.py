@@ -11,6 +11,7 @@ from portkey_migrate.core.model import Host, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP, UDP
 from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.routes import ANY_HOST, GATEWAY_API, GATEWAY_ROUTES, Manifest, covers, entry_points_of, protocol_of, tls_of
 
 # ---- the ingress controller that the plan names ----
@@ -111,7 +112,7 @@ class RouteServers:
 
     def _all(self, kind: str) -> dict[tuple[str, str], Manifest]:
         if kind not in self._named:
-            self._named[kind] = {(found["metadata"].get("namespace") or "", found["metadata"]["name"]): found for found in self._objects_of(kind)}
+            self._named[kind] = {(found["metadata"].get("namespace") or "", ObjectMeta(found).name): found for found in self._objects_of(kind)}
         return self._named[kind]
 
     # ---- ingress controllers ----
@@ -190,7 +191,7 @@ class RouteServers:
         target = port.get("targetPort", port["port"])
         if isinstance(target, int):
             return target
-        place = service["metadata"]["namespace"], service["metadata"]["name"]
+        place = ObjectMeta(service).namespace, ObjectMeta(service).name
         slices = self._all("EndpointSlice").items()
         own = (found for (namespace, _), found in slices if (namespace, value_at(found, r"metadata.labels.kubernetes\.io/service-name")) == place)
         return next((int(end.get("port") or 0) for found in own for end in found.get("ports") or [] if end.get("name") == port.get("name")), 0)

@@ -16,8 +16,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.ports import Ports
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import Object
-from portkey_migrate.inspection.nodes.k3s_servers import labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, architecture_on_talos
 from portkey_migrate.inspection.workloads.images import digests_of, image_ids
 from portkey_migrate.systems.registry import Registry, parse
@@ -35,7 +34,7 @@ class Builds(NamedTuple):
 
 
 def architecture_of(node: Object) -> str:
-    return labels_of(node).get(ARCHITECTURE, "")
+    return ObjectMeta(node).labels.get(ARCHITECTURE, "")
 
 
 def architectures_in(on_k3s: Iterable[Object], on_talos: Iterable[Object]) -> set[str]:
@@ -82,7 +81,7 @@ class BuildReader:
         """A tag can have got other builds since K3s has pulled it, so the registry is asked for the digest that runs."""
         pods = [pod for pod in assignment.index.list("source", "Pod") if is_ready(pod) and name in images_of(pod["spec"])]
         nodes = {value_at(pod, "spec.nodeName") for pod in pods}
-        running = frozenset(architecture_of(node) for node in assignment.index.list("source", "Node") if node["metadata"]["name"] in nodes)
+        running = frozenset(architecture_of(node) for node in assignment.index.list("source", "Node") if ObjectMeta(node).name in nodes)
         if running.issuperset(wanted):
             return Builds(running)
         digest = digests_of(pods).get(name)

@@ -8,6 +8,7 @@ from typing import Any
 from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.k3s_service import K3sService
 
@@ -30,12 +31,8 @@ def own_taints(node: Mapping[str, Any]) -> tuple[Mapping[str, str], ...]:
     return tuple(taint for taint in taints if not taint["key"].startswith("node.kubernetes.io/"))
 
 
-def labels_of(node: Mapping[str, Any]) -> Mapping[str, str]:
-    return value_at(node, "metadata.labels") or {}
-
-
 def is_server(node: Mapping[str, Any]) -> bool:
-    return not {CONTROL_PLANE, "node-role.kubernetes.io/master"}.isdisjoint(labels_of(node))
+    return not {CONTROL_PLANE, "node-role.kubernetes.io/master"}.isdisjoint(ObjectMeta(node).labels)
 
 
 def machine_of(context: Context, node: str) -> str:
@@ -50,7 +47,7 @@ def service_of(context: Context, node: str) -> K3sService:
     if context.machine is not None and context.machine.name == node:
         is_server = context.machine.server or context.machine.etcd
     else:
-        is_server = bool({CONTROL_PLANE, ETCD} & set(labels_of(context.get(Ref("source", "Node", "", node)).object or {})))
+        is_server = bool({CONTROL_PLANE, ETCD} & set(ObjectMeta(context.get(Ref("source", "Node", "", node)).object or {}).labels))
     machine = machine_of(context, node)
     return hosts_of(context).service(machine, role="server" if is_server else "agent")
 
@@ -79,7 +76,9 @@ def is_removed(node: Mapping[str, Any]) -> bool:
 
 def ready_servers(context: Context, without: str = "") -> dict[str, str]:
     """The addresses of the K3s servers that are Ready, by name."""
-    nodes = {node["metadata"]["name"]: node for node in context.list("source", "Node")}
+    nodes = {ObjectMeta(node).name: node for node in context.list("source", "Node")}
     return {
-        name: address_of(node) for name, node in sorted(nodes.items()) if name != without and CONTROL_PLANE in labels_of(node) and is_node_ready(node)
+        name: address_of(node)
+        for name, node in sorted(nodes.items())
+        if name != without and CONTROL_PLANE in ObjectMeta(node).labels and is_node_ready(node)
     }

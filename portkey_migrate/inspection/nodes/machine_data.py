@@ -20,12 +20,10 @@ from portkey_migrate.core.cluster.workloads import TEMPLATES, is_on, node_folder
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Plan, value_at
 from portkey_migrate.core.model.relocation import FOLDER_CLAIM
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.storage import longhorn
 from portkey_migrate.inspection.storage.nfs import server_of, share_of
-
-Object = Mapping[str, Any]
 
 #: The keys below `leave-behind` in phases/migration.yaml.
 CLAIMS, VOLUMES, HOST_PATHS, NFS, CEPH = "claims", "volumes", "host-paths", "nfs", "ceph"
@@ -137,7 +135,7 @@ class MachineData:
 
     def used_by_talos(self) -> Iterator[Data]:
         """NFS folders that Talos mounts from a machine of K3s."""
-        users = [(f"volume {volume['metadata']['name']}", volume) for volume in self.cluster.list("target", "PersistentVolume")]
+        users = [(f"volume {ObjectMeta(volume).name}", volume) for volume in self.cluster.list("target", "PersistentVolume")]
         users += [(owner.what, volume) for owner in self._read_owners("target") for volume in owner.spec.get("volumes") or ()]
         for user, volume in users:
             if (share := share_of(volume)) and (machines := self.nfs_machines(share, services=False)):
@@ -148,7 +146,7 @@ class MachineData:
     def _volumes(self) -> Iterator[Data]:
         claims = {value_at(claim, "spec.volumeName"): claim["metadata"] for claim in self.cluster.list(self.side, "PersistentVolumeClaim")}
         for volume in self.cluster.list(self.side, "PersistentVolume"):
-            name, reference = str(volume["metadata"]["name"]), value_at(volume, "spec.claimRef") or {}
+            name, reference = ObjectMeta(volume).name, value_at(volume, "spec.claimRef") or {}
             owners = {owner["kind"] for owner in claims.get(name, {}).get("ownerReferences") or ()}
             is_discarded = (value_at(volume, "status.phase"), value_at(volume, "spec.persistentVolumeReclaimPolicy")) == ("Released", "Delete")
             # An ephemeral claim ends with its Pod in any case.
@@ -217,21 +215,21 @@ class MachineData:
         return list(self._read_owners(self.side))
 
     def _read_owners(self, side: str) -> Iterator[PodOwner]:
-        pods = [pod for pod in self.cluster.list(side, "Pod") if not pod["metadata"]["name"].startswith(OF_LOCAL_PATH) and not is_copy_pod(pod)]
+        pods = [pod for pod in self.cluster.list(side, "Pod") if not ObjectMeta(pod).name.startswith(OF_LOCAL_PATH) and not is_copy_pod(pod)]
         owned: set[int] = set()
-        by_creator = grouped(((pod["metadata"]["namespace"], *creator), pod) for pod in pods for creator in _creators(pod))
+        by_creator = grouped(((ObjectMeta(pod).namespace, *creator), pod) for pod in pods for creator in _creators(pod))
         for kind, path in TEMPLATES.items():
             for workload in self.cluster.list(side, kind):
-                namespace, name = workload["metadata"]["namespace"], workload["metadata"]["name"]
+                namespace, name = ObjectMeta(workload).namespace, ObjectMeta(workload).name
                 own = by_creator.get((namespace, kind, name), [])
                 spec, labels = (value_at(workload, f"{path}.{part}") or {} for part in ("spec", "metadata.labels"))
                 owned.update(id(pod) for pod in own if _places(pod["spec"]) == _places(spec))  # a Pod of an earlier template can have others
                 owner = PodOwner(f"{kind} {namespace}/{name}", namespace, labels, spec, self._machines_of(spec, own), is_on(workload))
                 templates = value_at(workload, "spec.volumeClaimTemplates") or ()
-                yield owner._replace(claim_templates=tuple(template["metadata"]["name"] for template in templates))
+                yield owner._replace(claim_templates=tuple(ObjectMeta(template).name for template in templates))
         for pod in pods:
             if id(pod) not in owned:
-                namespace, name, labels = pod["metadata"]["namespace"], pod["metadata"]["name"], pod["metadata"].get("labels") or {}
+                namespace, name, labels = ObjectMeta(pod).namespace, ObjectMeta(pod).name, pod["metadata"].get("labels") or {}
                 owner = PodOwner(f"Pod {namespace}/{name}", namespace, labels, pod["spec"], self._machines_of(pod["spec"], [pod]))
                 yield owner._replace(is_transient=is_finished(pod) or bool(value_at(pod, MADE_BY_FIELD)))
 
@@ -265,7 +263,7 @@ class MachineData:
         return [owner for service in services for owner in self._selected_by(service)]
 
     def _selected_by(self, service: Object) -> list[PodOwner]:
-        namespace, selector = service["metadata"]["namespace"], (value_at(service, "spec.selector") or {}).items()
+        namespace, selector = ObjectMeta(service).namespace, (value_at(service, "spec.selector") or {}).items()
         return [owner for owner in self.owners if selector and owner.namespace == namespace and selector <= owner.labels.items()]
 
     def _server_text(self, share: str) -> str:
@@ -284,11 +282,13 @@ class MachineData:
         return frozenset().union(*map(self._machines_behind, found))
 
     def _machines_behind(self, service: Object) -> frozenset[str]:
-        namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
+        namespace, name = ObjectMeta(service).namespace, ObjectMeta(service).name
         if value_at(service, "spec.selector"):
             return frozenset().union(*(owner.machines for owner in self._selected_by(service))) or frozenset(self._nodes)
         slices = self.cluster.list(self.side, "EndpointSlice", namespace)
-        endpoints = [end for part in slices if labels_of(part).get("kubernetes.io/service-name") == name for end in part.get("endpoints") or ()]
+        endpoints = [
+            end for part in slices if ObjectMeta(part).labels.get("kubernetes.io/service-name") == name for end in part.get("endpoints") or ()
+        ]
         targets = {address for endpoint in endpoints for address in endpoint["addresses"]}
         if external := str(value_at(service, "spec.externalName") or ""):
             targets |= {external, external.partition(".")[0], *(self.resolve(external) or ())}
@@ -297,7 +297,7 @@ class MachineData:
     @computed_once
     def _nodes(self) -> Mapping[str, Object]:
         deleted = {self.also: {"metadata": {"name": self.also}}} if self.also else {}
-        return deleted | {node["metadata"]["name"]: node for node in self.cluster.list(self.side, "Node")}
+        return deleted | {ObjectMeta(node).name: node for node in self.cluster.list(self.side, "Node")}
 
 
 def data_folders(pod_spec: Object) -> list[str]:
@@ -360,5 +360,5 @@ def _is_address(server: str) -> bool:
 def _is_service(service: Object, server: str, *, inside: bool) -> bool:
     """Whether an address or a name is that of a Service. `inside`: also those that only its own cluster reaches."""
     outside = [*published_addresses(service), *(value_at(service, "spec.externalIPs") or ())]
-    name = f"{service['metadata']['name']}.{service['metadata']['namespace']}"
+    name = f"{ObjectMeta(service).name}.{ObjectMeta(service).namespace}"
     return server in outside or (inside and (server in (value_at(service, "spec.clusterIP"), name) or f"{server}.".startswith(f"{name}.svc.")))

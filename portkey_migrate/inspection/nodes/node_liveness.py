@@ -16,6 +16,7 @@ from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.systems.kube import kube_of
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -29,12 +30,12 @@ def app_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
     found = context.inventory
     if found is None:
         return []
-    out = {(member.namespace, pod["metadata"]["name"]): pod for member in found.members for pod in context.pods(member.ref(side))}
+    out = {(member.namespace, ObjectMeta(pod).name): pod for member in found.members for pod in context.pods(member.ref(side))}
     claims = grouped(name.partition("/")[::2] for name in found.own_claims)
     for namespace, mounted in claims.items():
         for pod in context.list(side, "Pod", namespace):
             if claims_of(pod).intersection(mounted) and not is_finished(pod) and not is_copy_pod(pod):
-                out.setdefault((namespace, pod["metadata"]["name"]), pod)
+                out.setdefault((namespace, ObjectMeta(pod).name), pod)
     return list(out.values())
 
 
@@ -55,7 +56,7 @@ def nodes_of(pods: Sequence[Mapping[str, Any]]) -> list[str]:
 
 def on_lost_nodes(context: Context, side: str, pods: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     """Those of the Pods that cannot get ready, because their node is not ready or was deleted."""
-    ready = {node["metadata"]["name"] for node in context.list(side, "Node") if is_node_ready(node)}
+    ready = {ObjectMeta(node).name for node in context.list(side, "Node") if is_node_ready(node)}
     return [pod for pod in pods if not is_ready(pod) and not ready.issuperset(nodes_of([pod]))]
 
 
@@ -67,8 +68,8 @@ class Report(NamedTuple):
 
 
 def reports(context: Context, side: str) -> dict[str, Report]:
-    renewed = {one["metadata"]["name"]: str(value_at(one, "spec.renewTime")) for one in context.list(side, "Lease", LEASE_NAMESPACE)}
-    nodes = {one["metadata"]["name"]: tuple(value_at(one, "status.volumesInUse") or ()) for one in context.list(side, "Node")}
+    renewed = {ObjectMeta(one).name: str(value_at(one, "spec.renewTime")) for one in context.list(side, "Lease", LEASE_NAMESPACE)}
+    nodes = {ObjectMeta(one).name: tuple(value_at(one, "status.volumesInUse") or ()) for one in context.list(side, "Node")}
     return {name: Report(renewed[name], volumes) for name, volumes in nodes.items() if name in renewed}
 
 
@@ -129,7 +130,7 @@ def _serves_a_log(context: Context, side: str, node: str) -> bool:
     pod = next((pod for pod in copy_pods(context, side) if nodes_of([pod]) == [node] and value_at(pod, "status.phase") != "Pending"), None)
     if pod is None:
         return False
-    place = {"namespace": pod["metadata"]["namespace"], "pod": pod["metadata"]["name"], "container": pod["spec"]["containers"][0]["name"]}
+    place = {"namespace": ObjectMeta(pod).namespace, "pod": ObjectMeta(pod).name, "container": pod["spec"]["containers"][0]["name"]}
     return not kube_of(context, side).log_records(lines=1, **place)["problem"]
 
 

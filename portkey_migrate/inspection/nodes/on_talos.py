@@ -11,7 +11,8 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.model import Node, Plan, value_at
-from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE
 from portkey_migrate.systems.talos.documents import documents_of
 
 HOSTNAME = "kubernetes.io/hostname"
@@ -45,10 +46,10 @@ def architecture_on_talos(on_k3s: str) -> str:
 
 def labels_on_talos(node: Mapping[str, Any], name: str, *, is_converted: bool = True) -> dict[str, str]:
     """Of the node that a node of K3s becomes, or that stands for it. The label of a control plane has no value on Talos."""
-    usual = {key: value for key, value in labels_of(node).items() if key.endswith(("kubernetes.io/os", "kubernetes.io/arch"))}
+    usual = {key: value for key, value in ObjectMeta(node).labels.items() if key.endswith(("kubernetes.io/os", "kubernetes.io/arch"))}
     usual |= {key: architecture_on_talos(value) for key, value in usual.items() if key.endswith(ARCHITECTURE)}
-    role = {CONTROL_PLANE: ""} if CONTROL_PLANE in labels_of(node) else {}
-    return {**(kept_labels(labels_of(node)) if is_converted else {}), **usual, **role, HOSTNAME: name}
+    role = {CONTROL_PLANE: ""} if CONTROL_PLANE in ObjectMeta(node).labels else {}
+    return {**(kept_labels(ObjectMeta(node).labels) if is_converted else {}), **usual, **role, HOSTNAME: name}
 
 
 def planned_labels(machine: Node, on_k3s: Mapping[str, Any] | None, plan: Plan) -> dict[str, str]:

@@ -14,6 +14,7 @@ from typing import Any
 from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready
 from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.model import value_at
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 
 _TOLERANCE = 1e-9  # of the sums of fractions of a CPU
 #: The resources of every node. Those with a slash in their name are devices.
@@ -94,15 +95,15 @@ def places_of(context: Context, side: str) -> list[Place]:
     """The nodes of a cluster that take new Pods."""
     nodes = (node for node in context.list(side, "Node") if is_node_ready(node) and not value_at(node, "spec.unschedulable"))
     running = [pod for pod in context.list(side, "Pod") if not is_finished(pod)]
-    return [Place.of(node, (pod for pod in running if value_at(pod, "spec.nodeName") == node["metadata"]["name"])) for node in nodes]
+    return [Place.of(node, (pod for pod in running if value_at(pod, "spec.nodeName") == ObjectMeta(node).name)) for node in nodes]
 
 
 def place(pods: Iterable[Mapping[str, Any]], places: Sequence[Place]) -> list[tuple[Mapping[str, Any], str]]:
     """The Pods that fit on no node, with the reason. The largest ones are placed first, each where most memory is free."""
     left = []
     for pod in sorted(pods, key=lambda one: -requests_of(one)["memory"]):
-        reasons = {one.node["metadata"]["name"]: one.why_not(pod) for one in places}
-        fitting = [one for one in places if not reasons[one.node["metadata"]["name"]]]
+        reasons = {ObjectMeta(one.node).name: one.why_not(pod) for one in places}
+        fitting = [one for one in places if not reasons[ObjectMeta(one.node).name]]
         if fitting:
             max(fitting, key=lambda one: one.free.get("memory", 0.0)).add(pod)
         else:

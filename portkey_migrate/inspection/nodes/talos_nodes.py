@@ -2,38 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Node, Plan
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import own_taints
 from portkey_migrate.inspection.nodes.on_talos import kept_taints, labels_on_talos, planned_labels
 from portkey_migrate.systems.talos.documents import Document, documents_of
 
-Manifest = Mapping[str, Any]
 
-
-def talos_runs(context: Context) -> bool:
-    """Whether Talos can be asked before the app stops."""
-    return context.has_target and context.plan.all_at_once is None
-
-
-def talos_nodes(context: Context) -> Sequence[Manifest]:
+def talos_nodes(context: Context) -> Sequence[Object]:
     """A node that does not exist yet has only its name, its labels and its taints."""
-    if not talos_runs(context):
+    if not context.can_ask_talos:
         return planned_nodes(context)
     joined = context.list("target", "Node")
-    ahead = set(context.machines_ahead).difference(node["metadata"]["name"] for node in joined)
-    return [*joined, *(node for node in planned_nodes(context) if node["metadata"]["name"] in ahead)] if ahead else joined
+    ahead = set(context.machines_ahead).difference(ObjectMeta(node).name for node in joined)
+    return [*joined, *(node for node in planned_nodes(context) if ObjectMeta(node).name in ahead)] if ahead else joined
 
 
-def planned_nodes(context: Context) -> list[Manifest]:
+def planned_nodes(context: Context) -> list[Object]:
     """The nodes that the machines of the plan become, and one for each other node of K3s."""
     plan = context.plan
-    on_k3s = {node["metadata"]["name"]: node for node in context.list("source", "Node")}
+    on_k3s = {ObjectMeta(node).name: node for node in context.list("source", "Node")}
     labels = {name: planned_labels(machine, on_k3s.get(name), plan) for name, machine in plan.nodes.items()}
     for name in sorted(on_k3s.keys() - plan.nodes.keys()):  # another machine has neither its labels nor, unless the plan says so, its name
         new_name = plan.node_names.get(name, "")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
@@ -10,8 +10,8 @@ from portkey_migrate.core.cluster.managed_fields import our_fields
 from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.model import escape_key
 from portkey_migrate.inspection.assignment.field_managers import is_exposed_by_hand, managers_of
+from portkey_migrate.inspection.assignment.objects import Object
 
-Manifest = Mapping[str, Any]
 #: The annotations with which a Secret names the one whose values it gets.
 REFLECTS = ("reflector.v1.k8s.emberstack.com/reflects", "replicator.v1.mittwald.de/replicate-from")
 _PRUNE = "kustomize.toolkit.fluxcd.io/prune"
@@ -30,16 +30,16 @@ class LeftOut(NamedTuple):
     keys: tuple[str, ...]  # how `KEY=VALUE` begins
     reason: str
     until: Until = Until.ALWAYS
-    applies_to: Callable[[Manifest], bool] = lambda _: True
+    applies_to: Callable[[Object], bool] = lambda _: True
 
 
-def _is_pruned_with_data(manifest: Manifest) -> bool:
+def _is_pruned_with_data(manifest: Object) -> bool:
     return manifest.get("kind") in ("Namespace", "PersistentVolume", "PersistentVolumeClaim") and any(
         manager.startswith("argocd") for manager in managers_of(manifest)
     )
 
 
-def _is_kept_by_the_move(manifest: Manifest) -> bool:
+def _is_kept_by_the_move(manifest: Object) -> bool:
     return manifest.get("kind") == "PersistentVolumeClaim" and ("f:metadata", "f:annotations", f"f:{_PRUNE}") in our_fields(manifest)
 
 
@@ -94,17 +94,17 @@ LEFT_OUT = (
 )
 
 
-def carried_metadata(original: Manifest, *reached: Until) -> dict[str, Any]:
+def carried_metadata(original: Object, *reached: Until) -> dict[str, Any]:
     """The labels and annotations that a copy gets, as field paths. `reached`: it also gets those that are left out until then."""
     return {path: value for path, value, until in _entries(original) if until is None or until in reached}
 
 
-def late_metadata(original: Manifest, *reached: Until) -> dict[str, Any]:
+def late_metadata(original: Object, *reached: Until) -> dict[str, Any]:
     """Only those that are left out until then."""
     return {path: value for path, value, until in _entries(original) if until in reached}
 
 
-def _entries(manifest: Manifest) -> Iterator[tuple[str, Any, Until | None]]:
+def _entries(manifest: Object) -> Iterator[tuple[str, Any, Until | None]]:
     for part in ("labels", "annotations"):
         for key, value in (manifest["metadata"].get(part) or {}).items():
             rows = (row for row in LEFT_OUT if f"{key}={value}".startswith(row.keys) and row.applies_to(manifest))

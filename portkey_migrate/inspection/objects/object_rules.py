@@ -9,11 +9,11 @@ from typing import Any
 from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.cluster.workloads import REPLICAS, WORKLOADS
 from portkey_migrate.core.model import Fields, escape_key, flatten
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.earlier_releases.metadata import without_settings_of_engines
 from portkey_migrate.inspection.network.routes import GATEWAY_API, ROUTE_KINDS, TRAEFIK_GROUPS
 from portkey_migrate.inspection.objects.metadata import carried_metadata
 
-Manifest = Mapping[str, Any]
 SUSPENDED: Fields = {"spec.suspend": True}
 #: Fields of a Service that a cluster sets, or that ask for an address of its network.
 _ADDRESSES = ("clusterIP", "clusterIPs", "healthCheckNodePort", "ipFamilies", "ipFamilyPolicy", "externalIPs", "loadBalancerIP", "loadBalancerClass")
@@ -107,7 +107,7 @@ def in_order(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted(dict.fromkeys(names), key=lambda name: places.get(name.partition("/")[0], places["*"])))
 
 
-def cleaned(kind: str, original: Manifest) -> dict[str, Any]:
+def cleaned(kind: str, original: Object) -> dict[str, Any]:
     """The field paths and values of a copy, without what the source cluster has added."""
     content = {key: value for key, value in original.items() if key not in ("apiVersion", "kind", "metadata", "status")}
     if clean := rule_of(kind).clean:
@@ -126,6 +126,6 @@ def comparable(kind: str, content: Fields) -> dict[str, Any]:
     return {path: value for path, value in kept.items() if not (has_notes and path.startswith("metadata.annotations."))}
 
 
-def is_untouched_account(account: Manifest) -> bool:
+def is_untouched_account(account: Object) -> bool:
     """Whether a ServiceAccount is the `default` that each namespace gets, and nobody has added anything to it."""
-    return account["metadata"]["name"] == "default" and not without_settings_of_engines(cleaned("ServiceAccount", account))
+    return ObjectMeta(account).name == "default" and not without_settings_of_engines(cleaned("ServiceAccount", account))

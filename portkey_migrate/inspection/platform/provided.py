@@ -13,39 +13,10 @@ from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.model import EXPORTED, Ref, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
+from portkey_migrate.core.model.known_products import of_driver, products_of_kind
 from portkey_migrate.core.model.results import CheckResult, block, skip
 from portkey_migrate.systems import helm
 
-#: For a check: the method of the task after which it passes, or the check that such a task waits for.
-_PASSES_AFTER = {
-    "backup-keeps-three": "retain-is-rendered",
-    "etcd-snapshot-is-fresh": "k3s-etcd-snapshot",
-    "reboots-are-paused": "pause-k3s-reboots",
-    "vm-snapshot-exists": "vm-snapshots",
-}
-#: The ends of the names of kinds and drivers whose domain is not the name of their chart, as that of `longhorn.io` is.
-_CHARTS = {
-    "Application.argoproj.io": ("argocd", "argo-cd"),
-    "ApplicationSet.argoproj.io": ("argocd", "argo-cd"),
-    "AppProject.argoproj.io": ("argocd", "argo-cd"),
-    "SealedSecret.bitnami.com": ("sealed-secrets",),
-    "autoscaling.k8s.io": ("vpa",),
-    "csi.ceph.com": ("rook", "ceph"),
-    "fluxcd.io": ("flux", "flux2"),
-    "gateway.envoyproxy.io": ("envoy",),
-    "gateway.networking.k8s.io": ("gateway-api",),
-    "local-path": ("local-path",),
-    "monitoring.coreos.com": ("kube-prometheus-stack", "prometheus-operator"),
-    "nfd.k8s-sigs.io": ("node-feature-discovery",),
-    "nfs-subdir-external-provisioner": ("nfs-subdir-external-provisioner",),
-    "nfs.csi.k8s.io": ("csi-driver-nfs",),
-    "postgresql.cnpg.io": ("cloudnative-pg",),
-    "projectcontour.io": ("contour",),
-    "smb.csi.k8s.io": ("csi-driver-smb",),
-    "snapshot.storage.k8s.io": ("snapshot-controller",),
-    "volsync.backube": ("volsync",),
-    "k8s.io": (),
-}
 _ON_K3S = ("prepared", "quiesced", EXPORTED)  # the states of an app before it needs Talos, if everything moves at once
 
 
@@ -53,7 +24,7 @@ def _subjects_before(context: Context, subject: str) -> list[str]:
     plan = context.plan
     earlier: list[str] = []
     for row in chain.from_iterable(phase.items for phase in plan.phases):
-        if any(item.subject == subject and (plan.all_at_once is None or item.to not in _ON_K3S) for item in row):
+        if any(item.subject == subject and (not plan.moves_at_once or item.to not in _ON_K3S) for item in row):
             break
         earlier += [item.subject for item in row]
     return earlier
@@ -90,9 +61,12 @@ def task_for_kind(tasks: Sequence[Task], name: str) -> str:
 
 
 def task_for_product(tasks: Sequence[Task], name: str) -> str:
-    """`name`: of a kind or a driver, with its domain."""
-    products = next((charts for ending, charts in _CHARTS.items() if name.endswith(ending)), name.split(".")[-2:-1])
-    return next((task.name for task in tasks if any(_installs(task, product) for product in products)), "")
+    """`name`: of a kind or a driver, with its domain. An unknown product is taken to be named after that domain."""
+    of_volumes, _ = of_driver(name)
+    words = [] if name.endswith("k8s.io") else name.split(".")[-2:-1]
+    if known := [of_volumes] if of_volumes is not None else products_of_kind(name):
+        words = [word for word in chain.from_iterable((product.name, product.chart, product.also_named) for product in known) if word]
+    return next((task.name for task in tasks if any(_installs(task, word) for word in words)), "")
 
 
 def _installs(task: Task, product: str) -> bool:
@@ -127,19 +101,13 @@ def pending(task: str, what: str) -> CheckResult:
     return skip(f"waits for the task {task}: {what}", task=task)
 
 
-def counting_on_tasks(context: Context, check: str, result: CheckResult) -> CheckResult:
-    """The result of a check as it counts, if a task exists only to make it pass."""
-    task = task_for_method(context.tasks_ahead, _PASSES_AFTER[check]) if check in _PASSES_AFTER and result.verdict == "block" else ""
-    return pending(task, result.message) if task else result
+def counting_on_tasks(context: Context, methods: Sequence[str], result: CheckResult) -> CheckResult:
+    """The result of a check as it counts, if a task with one of these methods makes it pass."""
+    tasks = (task_for_method(context.tasks_ahead, method) for method in methods if result.verdict == "block")
+    return next((pending(task, result.message) for task in tasks if task), result)
 
 
 def result_of_refusal(context: Context, error: Blocked) -> CheckResult:
     """The result of a check that has raised an error."""
     task = task_for_kind(context.tasks_ahead, error.kind) if isinstance(error, NotServed) and error.side == "target" else ""
     return pending(task, error.what) if task else block(error.what, error.advice)
-
-
-def add_task(context: Context, check: str) -> str:
-    """The line of a phase for the task after which a check passes; "" if the plan has that task."""
-    method = _PASSES_AFTER[check]
-    return "" if task_for_method([*context.plan.tasks.values()], method) else f"- {{ task: {method} }}"

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import value_at
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 DRIVER = "driver.longhorn.io"
@@ -16,7 +16,7 @@ ALLOW_THE_DRAIN = "set Longhorn's node-drain-policy to allow-if-replica-is-stopp
 
 def replicas_of(volume: Object, replicas: Iterable[Object]) -> list[Object]:
     """Those of a PersistentVolume. One that was made by hand, for example after a restore, can have another name than Longhorn's volume."""
-    name = value_at(volume, "spec.csi.volumeHandle") or volume["metadata"]["name"]
+    name = value_at(volume, "spec.csi.volumeHandle") or ObjectMeta(volume).name
     return [replica for replica in replicas if value_at(replica, "spec.volumeName") == name]
 
 

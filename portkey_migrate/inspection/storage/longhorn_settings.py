@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from portkey_migrate.core.model import value_at
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, annotations_of, labels_of
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
 from portkey_migrate.systems.talos.documents import documents
 from portkey_migrate.systems.talos.longhorn_disks import DISKS, FOLDER, LABEL, TAGS
 
@@ -83,21 +83,21 @@ def in_config_maps(cluster: ClusterObjects) -> dict[str, str]:
     """The settings with which Longhorn was installed."""
     found: dict[str, str] = {}
     for config_map in cluster.list("ConfigMap"):
-        if config_map["metadata"]["name"] in CONFIG_MAPS:
+        if ObjectMeta(config_map).name in CONFIG_MAPS:
             for document in documents("\n".join((config_map.get("data") or {}).values())):
                 found |= {name: as_text(value) for name, value in document.items() if value is not None}
     return found
 
 
 def in_objects(settings: Iterable[Object]) -> dict[str, str]:
-    return {setting["metadata"]["name"]: as_text(setting["value"]) for setting in settings if "value" in setting}
+    return {ObjectMeta(setting).name: as_text(setting["value"]) for setting in settings if "value" in setting}
 
 
 def stated_settings(cluster: ClusterObjects) -> dict[str, str]:
     """The settings that the objects of a cluster state, wherever they were set. It lacks those that were not read."""
     found = in_config_maps(cluster) | in_objects(cluster.list(SETTING))
     for target in cluster.list(TARGET):
-        if target["metadata"]["name"] == "default":
+        if ObjectMeta(target).name == "default":
             spec = target.get("spec") or {}
             found |= {URL: spec.get("backupTargetURL") or "", SECRET: spec.get("credentialSecret") or ""}
             if parts := re.findall(r"(\d+)([hms])", spec.get("pollInterval") or ""):
@@ -152,7 +152,7 @@ def layout_in(node: Object) -> Layout:
 
 def first_layout(node: Object, settings: Settings) -> Layout:
     """The layout that Longhorn gives to a Node of Kubernetes when it first sees it."""
-    label = str(labels_of(node).get(LABEL, "")).lower() if settings[LABELLED_NODES] == "true" else "true"
+    label = str(ObjectMeta(node).labels.get(LABEL, "")).lower() if settings[LABELLED_NODES] == "true" else "true"
     disks = [Disk("default", settings[DATA_PATH].rstrip("/"))] if label == "true" else []
     if label == "config":
         disks = [_disk(disk.get("name", ""), disk) for disk in _annotation(node, DISKS) if isinstance(disk, dict)]
@@ -161,8 +161,8 @@ def first_layout(node: Object, settings: Settings) -> Layout:
 
 def layouts_of(cluster: ClusterObjects) -> dict[str, Layout]:
     """The layout of each node. If the cluster has Nodes of Longhorn, it runs only on these."""
-    nodes = {node["metadata"]["name"]: node for node in cluster.list("Node")}
-    if own := {node["metadata"]["name"]: layout_in(node) for node in cluster.list(NODE)}:
+    nodes = {ObjectMeta(node).name: node for node in cluster.list("Node")}
+    if own := {ObjectMeta(node).name: layout_in(node) for node in cluster.list(NODE)}:
         return {name: own.get(name, Layout()) for name in nodes}
     settings = settings_of(cluster)
     return {name: first_layout(node, settings) for name, node in nodes.items()}
@@ -175,5 +175,5 @@ def _disk(name: str, spec: Object) -> Disk:
 
 def _annotation(node: Object, name: str) -> list[Any]:
     with suppress(ValueError, TypeError):
-        return [*json.loads(annotations_of(node).get(name, ""))]
+        return [*json.loads(ObjectMeta(node).annotations.get(name, ""))]
     return []

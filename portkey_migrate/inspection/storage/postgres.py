@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
 from typing import Any, Protocol, TypedDict, cast
 
 from portkey_migrate.core.cluster.conditions import condition_holds
@@ -15,6 +14,7 @@ from portkey_migrate.core.model import Fields, Ref, escape_key, matches, value_a
 from portkey_migrate.core.model.changes import annotation_path, split_path
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -22,7 +22,6 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 
 SYSTEM = "cloudnative-pg"
 
-Object = Mapping[str, Any]
 
 CONTAINER, PORT = "postgres", 5432
 OF_CLUSTER = "cnpg.io/cluster"  # the label of its Pods, claims, Jobs and Services
@@ -68,7 +67,7 @@ REFUSES_CLIENTS = "host all all all reject # portkey-migrate"
 
 def secret_names(cluster: Object) -> tuple[str, str]:
     """The Secrets with the certificate of the user for replication, and with the authority of the servers."""
-    name, certificates = cluster["metadata"]["name"], value_at(cluster, "spec.certificates") or {}
+    name, certificates = ObjectMeta(cluster).name, value_at(cluster, "spec.certificates") or {}
     return certificates.get("replicationTLSSecret") or f"{name}-replication", certificates.get("serverCASecret") or f"{name}-ca"
 
 
@@ -148,7 +147,7 @@ def follows(context: Context, replica: Ref) -> CheckResult:
     pods = [pod for pod in context.list(replica.system, "Pod", replica.namespace) if _is_part(pod, replica)]
     failed = [job for job in context.list(replica.system, "Job", replica.namespace) if is_owned(job, "Cluster", replica.name) and has_failed(job)]
     if failed:
-        name = failed[0]["metadata"]["name"]
+        name = ObjectMeta(failed[0]).name
         fix = Fix(to_copy=KUBECTL.line(context, replica.system, replica.namespace, "logs", f"job/{name}"))
         return block(f"the first copy of {replica.name} has failed", fix)
     try:
@@ -211,10 +210,10 @@ def seconds_to_shut_down(context: Context, replica: Ref) -> float:
 def _primary_pod(context: Context, cluster: Ref) -> Ref:
     pods = [pod for pod in context.list(cluster.system, "Pod", cluster.namespace) if is_owned(pod, "Cluster", cluster.name)]
     named = value_at(context.get(cluster).object, "status.currentPrimary")
-    primary = next((pod for pod in pods if (pod["metadata"]["name"] == named if named else is_primary_pod(pod))), None)
+    primary = next((pod for pod in pods if (ObjectMeta(pod).name == named if named else is_primary_pod(pod))), None)
     if primary is None:
         raise Unreachable(f"{cluster.name} has no primary Pod on the {cluster.system}")
-    return Ref(cluster.system, "Pod", cluster.namespace, primary["metadata"]["name"])
+    return Ref(cluster.system, "Pod", cluster.namespace, ObjectMeta(primary).name)
 
 
 def _is_part(pod: Object, cluster: Ref) -> bool:

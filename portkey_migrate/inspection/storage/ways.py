@@ -10,6 +10,7 @@ from functools import cached_property
 
 from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH
 from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.known_products import of_driver
 from portkey_migrate.core.model.ways import COPY, REBIND, REMOUNT
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.nodes.machine_data import Data, Lister, MachineData
@@ -17,8 +18,6 @@ from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.inspection.storage.nfs import is_smb, share_of
 
 NFS, SMB, CEPHFS, LONGHORN, HOST_PATH = "nfs", "smb", "cephfs", "longhorn", "host-path"
-#: By the end of the name of a CSI driver. Rook puts its namespace before those of Ceph.
-_DRIVERS = {"rbd.csi.ceph.com": CEPH_RBD, "cephfs.csi.ceph.com": CEPHFS, "driver.longhorn.io": LONGHORN}
 
 
 def storage_of(volume: Object) -> str:
@@ -27,8 +26,8 @@ def storage_of(volume: Object) -> str:
         return SMB if is_smb(volume) else NFS
     if local_path(volume):
         return LOCAL_PATH
-    driver = str(value_at(volume, "spec.csi.driver") or "other")
-    return next((name for known, name in _DRIVERS.items() if driver.endswith(known)), driver)
+    _, storage = of_driver(str(value_at(volume, "spec.csi.driver") or "other"))
+    return storage
 
 
 def rbd_image_of(volume: Object) -> tuple[str, str]:

@@ -39,7 +39,7 @@ def running_digests(context: Context, workload: Ref) -> dict[str, str]:
 def _recorded_digests(context: Context, workload: Ref) -> Mapping[str, str] | None:
     """Image → the digest that ran, for a workload without a Pod. If everything moves at once, it is copied after it has stopped."""
     recorded: Mapping[str, str] | None
-    if context.plan.all_at_once is not None and (before_the_stop := context.results.get("starts-need-no-registry")):
+    if context.plan.moves_at_once and (before_the_stop := context.results.get("starts-need-no-registry")):
         recorded = before_the_stop.values.get("digests", {}).get(f"{workload.kind}/{workload.namespace}/{workload.name}")
     else:
         recorded = before_the_drain(context).get("digests")

@@ -19,6 +19,7 @@ from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import Observation, Ref, value_at
 from portkey_migrate.core.ports import System
 from portkey_migrate.core.text import shell_word, visible
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -110,7 +111,7 @@ def pending_warning(context: Context, ref: Ref, pod: Mapping[str, Any]) -> str:
 
 def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> list[LogExcerpt]:
     """The end of the failing container's log, and of the one before its last restart. Empty if no container has started yet."""
-    containers = [(pod["metadata"]["name"], status) for pod in pods if not is_ready(pod) for status in _container_statuses(pod) if _has_log(status)]
+    containers = [(ObjectMeta(pod).name, status) for pod in pods if not is_ready(pod) for status in _container_statuses(pod) if _has_log(status)]
     if not containers:
         return []
     pod, status = next((entry for entry in containers if _last_run(entry[1]).get("exitCode")), containers[0])

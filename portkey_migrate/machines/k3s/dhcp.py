@@ -19,7 +19,7 @@ from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.pods import apps_of_pod
 from portkey_migrate.inspection.network.dhcp_servers import serves_dhcp
 from portkey_migrate.inspection.nodes.placement import place, places_of
-from portkey_migrate.inspection.workloads.live_entries import live_entries
+from portkey_migrate.inspection.workloads.in_containers import live_entries
 from portkey_migrate.machines.drain import may_wait
 from portkey_migrate.systems.k3s.hosts import hosts_of
 
@@ -43,7 +43,7 @@ def stopped_servers(context: Context, node: Node, address: str, hardware: Hardwa
     """A result for each DHCP server that would be down when this machine starts Talos."""
     listeners = [*_listeners(context, node, address, hardware)]
     pods = [pod for pod in context.list("source", "Pod") if _is_server(context, pod, listeners)]
-    is_evening = context.plan.all_at_once is not None
+    is_evening = context.plan.moves_at_once
     for pod in pods if is_evening else _stopped_by_drain(context, node, pods):
         apps = apps_of_pod(context, "source", pod)
         what = f"{apps[0] if apps else name_of(pod)} serves DHCP, and stops with {'K3s' if is_evening else node.name}"
@@ -58,7 +58,7 @@ def stopped_servers(context: Context, node: Node, address: str, hardware: Hardwa
 
 def _result(context: Context, node: Node, what: str, subject: str, server: str) -> CheckResult:
     """Proxmox gives a VM its address, so only other machines depend on the server."""
-    starting = context.plan.nodes.values() if context.plan.all_at_once is not None else [node]
+    starting = context.plan.nodes.values() if context.plan.moves_at_once else [node]
     if all(machine.vm for machine in starting):
         return warn(f"{what}, so devices get no address from it", _REMEDY)
     return report(context, "dhcp", [server], f"{what}, but Talos needs DHCP for its first start", _REMEDY, subject=subject)

@@ -13,8 +13,8 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import NodeInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.text import age, count
-from portkey_migrate.inspection.assignment.objects import annotations_of
-from portkey_migrate.inspection.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.inspection.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 SNAPSHOT_LIMIT = timedelta(hours=24)
@@ -23,7 +23,7 @@ _NODES = Ref("source", "Node", "", "")
 
 def _members(context: Context) -> dict[str, Mapping[str, Any]]:
     """The nodes with embedded etcd, by name. None: K3s uses SQLite or an external database."""
-    return {node["metadata"]["name"]: node for node in context.list("source", "Node") if ETCD in labels_of(node)}
+    return {ObjectMeta(node).name: node for node in context.list("source", "Node") if ETCD in ObjectMeta(node).labels}
 
 
 def _unhealthy(members: Mapping[str, Mapping[str, Any]]) -> list[str]:
@@ -31,9 +31,11 @@ def _unhealthy(members: Mapping[str, Mapping[str, Any]]) -> list[str]:
 
 
 @check(
-    scenario="member-unhealthy", reads=("source",),
+    scenario="member-unhealthy",
+    reads=("source",),
     sources="facts/etcd#removing-a-member, facts/k3s#what-a-node-says-about-etcd, facts/k3s#unattended-reboots",
-)  # fmt: skip
+    settled_by=("node", "time"),
+)
 def k3s_keeps_quorum(context: Context) -> CheckResult:
     """Every member of K3s' etcd is Ready, votes and is not being rebooted by kured, so that a majority is left at each moment of the conversion."""
     members = _members(context)
@@ -44,7 +46,7 @@ def k3s_keeps_quorum(context: Context) -> CheckResult:
         return block(f"these members of K3s' etcd are not Ready, or do not vote: {', '.join(sick)}", look, **values)
     if not members:
         return ok("K3s has no etcd members", **values)
-    locks = "".join(annotations_of(found).get(KURED_LOCK, "") for found in context.list("source", "DaemonSet"))
+    locks = "".join(ObjectMeta(found).annotations.get(KURED_LOCK, "") for found in context.list("source", "DaemonSet"))
     if rebooting := [name for name in members if f'"{name}"' in locks]:
         return block(f"kured is rebooting {rebooting[0]}, a member of K3s' etcd", "wait until it has released its lock", **values)
     left = len(members) - (context.machine is not None and context.machine.name in members)
@@ -108,7 +110,7 @@ def k3s_server_is_back(context: Context) -> CheckResult:
     if context.machine is None:
         return unknown("the machine is not known here", cluster="source")
     name, values = context.machine.name, {"cluster": "source"}
-    node = next((one for one in context.list("source", "Node") if one["metadata"]["name"] == name), None)
+    node = next((one for one in context.list("source", "Node") if ObjectMeta(one).name == name), None)
     if node is None or not is_node_ready(node):
         return not_yet(f"{name} is not {'a node of K3s' if node is None else 'Ready'} yet", _NODES, "the node to be Ready", **values)
     if context.machine.etcd and not is_voter(node):
@@ -117,9 +119,13 @@ def k3s_server_is_back(context: Context) -> CheckResult:
 
 
 @check(
-    scenario="etcd-snapshot-too-old", reads=("source", "hosts"),
+    scenario="etcd-snapshot-too-old",
+    reads=("source", "hosts"),
     sources="facts/k3s#snapshots-of-the-datastore",
-)  # fmt: skip
+    settled_by=("drain",),
+    settled_by_tasks=("k3s-etcd-snapshot",),
+    warns_ahead=False,
+)
 def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
     """A complete copy of a snapshot of K3s' etcd, at most 24 hours old, is on the operator's machine."""
     if not _members(context):

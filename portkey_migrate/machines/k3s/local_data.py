@@ -16,9 +16,10 @@ from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, 
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.discovery import list_mounts
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import readable
-from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
+from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, leave_behind_lines
 from portkey_migrate.inspection.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, healthy_machines, replicas_of, show_replicas
 from portkey_migrate.machines.longhorn_drain import another_replica
 
@@ -31,7 +32,7 @@ _SHOWN = 8
 _SOURCES = "facts/k3s#what-k3s-brings-along, facts/kubernetes#data-on-a-nodes-disk"
 
 
-@check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES)
+@check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES, settled_by=("time",), causes=("local-data", "order"))
 def node_disk_has_no_data(context: Context) -> CheckResult:
     """All data on the machine was copied or exported, or has a healthy replica that stays in K3s, or the plan leaves it behind."""
     node, plan = context.node, context.plan
@@ -85,7 +86,12 @@ def _with_replicas(passed: CheckResult, elsewhere: Mapping[Data, frozenset[str]]
     return passed
 
 
-@check(real_case="test_claims.py::test_data_without_an_app_stops_the_downtime_before_it_begins", reads=("source",), sources=_SOURCES)
+@check(
+    real_case="test_claims.py::test_data_without_an_app_stops_the_downtime_before_it_begins",
+    reads=("source",),
+    sources=_SOURCES,
+    causes=("local-data",),
+)
 def data_on_machines_is_in_the_plan(context: Context) -> CheckResult:
     """All data on the machines that get Talos belongs to an app whose volumes are copied, or the plan leaves it behind."""
     plan = context.plan
@@ -194,6 +200,7 @@ def _advice(context: Context, lost: Sequence[Data]) -> list[str | Fix]:
     real_case="test_end_of_k3s.py::test_finish_names_the_volumes_with_one_replica",
     reads=("target",),
     sources="facts/longhorn#healthy-replicas, facts/longhorn#rebuilding",
+    settled_by=("time",),
 )
 def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
     """Before the last server is converted and before `migrate finish`, each Longhorn volume of Talos has healthy replicas on two machines."""

@@ -13,7 +13,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, has_prefix, labels_of, read_cluster
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta, has_prefix, read_cluster
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.traffic.earlier_releases.names import PROXY
@@ -68,11 +68,11 @@ def served_paths(cluster: ClusterObjects) -> Iterator[ServedPath]:
 
 
 def _own_endpoints(cluster: ClusterObjects, service: ObjectKey) -> list[Object]:
-    relays = {pod["metadata"]["name"] for pod in cluster.list("Pod", service.namespace) if is_relay(pod)}
+    relays = {ObjectMeta(pod).name for pod in cluster.list("Pod", service.namespace) if is_relay(pod)}
     return [
         endpoint
         for endpoint_slice in cluster.list("EndpointSlice", service.namespace)
-        if labels_of(endpoint_slice).get("kubernetes.io/service-name") == service.name
+        if ObjectMeta(endpoint_slice).labels.get("kubernetes.io/service-name") == service.name
         for endpoint in endpoint_slice.get("endpoints") or ()
         if value_at(endpoint, "targetRef.name") not in relays
     ]

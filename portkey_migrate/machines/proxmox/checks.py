@@ -119,9 +119,12 @@ def talos_iso_exists(context: Context) -> CheckResult:
 
 
 @check(
-    scenario="reboots-not-paused", reads=("source", "hosts"),
+    scenario="reboots-not-paused",
+    reads=("source", "hosts"),
     sources="facts/k3s#unattended-reboots",
-)  # fmt: skip
+    settled_by=("drain",),
+    settled_by_tasks=("pause-k3s-reboots",),
+)
 def reboots_are_paused(context: Context) -> CheckResult:
     """No machine of K3s reboots by itself: kured is locked, and no timer installs updates."""
     active, fixes = [], []

@@ -110,7 +110,7 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
     try:
         vms = {vm["metadata"]["name"]: vm for vm in context.list("proxmox", "VM")}
     except Usage as error:  # Proxmox is not configured, which is reported like a failed check
-        return unknown(error.what, error.advice, cluster="proxmox")
+        return unknown(error.what, error.advice, cluster="proxmox").caused_by("Proxmox")
     out: dict[str, datetime | None] = {}
     new_nodes = {name for name, node in context.plan.nodes.items() if node.new is not None}
     for name, vm in context.plan.vms.items():
@@ -131,6 +131,9 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
     scenario="no-vm-snapshot",
     reads=("proxmox",),
     sources="facts/proxmox#snapshots",
+    settled_by=("drain",),
+    settled_by_tasks=("vm-snapshots",),
+    warns_ahead=False,
 )
 def vm_snapshot_exists(context: Context) -> CheckResult:
     """Every existing VM of the plan has a snapshot by `migrate`, if its storage can take one."""
@@ -149,7 +152,7 @@ def vm_snapshot_exists(context: Context) -> CheckResult:
     return ok(f"{len(newest)} of {len(newest)} VMs have a snapshot", **values)
 
 
-@check(data=WITH_DATA, scenario="vm-snapshot-too-old", reads=("proxmox",), sources="facts/proxmox#snapshots")
+@check(data=WITH_DATA, scenario="vm-snapshot-too-old", reads=("proxmox",), sources="facts/proxmox#snapshots", settled_by=("time",))
 def vm_snapshot_is_fresh(context: Context) -> CheckResult:
     """The newest snapshot of every VM is at most 24 hours old."""
     newest = _newest(context)

@@ -85,6 +85,8 @@ def _needs_talos(look: CheckFunction) -> CheckFunction:
     scenario="talosctl-of-another-version",
     reads=("talos",),
     sources="facts/talos#talosctl-has-the-version-of-the-machines",
+    settled_by=("node", "time"),
+    causes=("talosctl",),
 )
 def talosctl_has_the_machines_version(context: Context) -> CheckResult:
     """`talosctl` has the minor version of Talos that the plan installs."""
@@ -125,7 +127,9 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
         return skip("talosctl has another version", cluster="talos")
     nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
     if problems := [*dict.fromkeys(problem for node in nodes for problem in plan_problems(context.plan, node))]:
-        return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos")
+        return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos").caused_by(
+            "settings-fit-talos"
+        )
     if shortened := next((node for node in nodes if _would_lose_its_domain(context, node)), None):
         fix = f"set `registerWithFQDN: true` for the kubelet in {shortened.config}"
         return block(f"Talos would register {shortened.name} as {host_name(shortened)}", fix, value=1, threshold=0, cluster="talos")
@@ -344,7 +348,7 @@ def target_is_unused(context: Context) -> CheckResult:
         return ok("the target does not exist", cluster="target")
     plan, first = context.plan, context.changes.get("bootstrap-etcd")
     kept = {first.ref.name} if first is not None else set[str]()
-    on_talos = "prepared" if plan.all_at_once is None else "started"
+    on_talos = "started" if plan.moves_at_once else "prepared"
     apps = [name for name in plan.apps if context.migration.reached(f"app/{name}", on_talos)]
     try:
         nodes = {str(one["metadata"]["name"]) for one in context.list("target", "Node")}
@@ -377,7 +381,7 @@ def talos_nodes_are_ready(context: Context) -> CheckResult:
     return ok(f"{len(nodes)} of {len(nodes)} nodes are Ready", **values)
 
 
-@check(scenario="control-planes-refuse-pods", reads=("target",), sources="facts/talos#machine-configuration")
+@check(scenario="control-planes-refuse-pods", reads=("target",), sources="facts/talos#machine-configuration", settled_by=("node", "time"))
 def control_planes_accept_pods(context: Context) -> CheckResult:
     """Pods can run on the control planes of the new cluster. Otherwise all apps have to fit on its workers."""
     if not context.has_target:
@@ -416,7 +420,7 @@ def _list_members(context: Context, answering: Sequence[str]) -> Fix:
     return Fix(to_copy=talosctl_line(context, addresses.get(next(iter([*answering, *addresses]), ""), "ADDRESS"), "etcd", "members"))
 
 
-@check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members")
+@check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members", settled_by=("node", "time"))
 def talos_etcd_is_healthy(context: Context) -> CheckResult:
     """Every control plane of Talos is a full member of its etcd and answers, so that another one can join."""
     if not context.has_target:
@@ -490,7 +494,12 @@ def _ends_cluster(context: Context, name: str) -> CheckResult:
 # ---- addresses ----
 
 
-@check(scenario="virtual-address-on-both-clusters", sources="facts/talos#an-address-of-its-own")
+@check(
+    scenario="virtual-address-on-both-clusters",
+    sources="facts/talos#an-address-of-its-own",
+    settled_by=("node", "time"),
+    causes=("each-cluster-has-its-own-vip",),
+)
 def addresses_have_one_owner(context: Context) -> CheckResult:
     """No VIP, node or load balancer has an IP address that the other cluster uses, or that a pool could give to a Service."""
     owners: dict[str, dict[str, str]] = {}

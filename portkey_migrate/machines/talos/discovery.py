@@ -16,8 +16,8 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Fields, Node, NodeInventory, Plan, Ref, value_at
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes import k3s_servers
-from portkey_migrate.inspection.nodes.k3s_servers import labels_of
 from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.machines.talos import boards
 from portkey_migrate.systems.k3s import hardware
@@ -51,7 +51,7 @@ def member_at(context: Context, name: str, address: str, control_planes: Sequenc
 
 
 def control_plane_nodes(context: Context) -> list[Mapping[str, Any]]:
-    return [node for node in context.list("target", "Node") if CONTROL_PLANE_LABEL in labels_of(node)]
+    return [node for node in context.list("target", "Node") if CONTROL_PLANE_LABEL in ObjectMeta(node).labels]
 
 
 # ---- machines ----
@@ -209,7 +209,7 @@ def waits_for_bootstrap(context: Context, node: Node) -> bool:
 def control_plane_addresses(context: Context) -> dict[str, str]:
     """Where Talos answers on each control plane of the cluster, by name. A Node can report another card (facts/talos#the-address-of-a-node)."""
     planned = {etcd.name: etcd.namespace for etcd in control_planes(context)}
-    reported = {node["metadata"]["name"]: k3s_servers.address_of(node) for node in control_plane_nodes(context)}
+    reported = {ObjectMeta(node).name: k3s_servers.address_of(node) for node in control_plane_nodes(context)}
     return {name: planned.get(name) or address for name, address in reported.items()}
 
 

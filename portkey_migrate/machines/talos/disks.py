@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import chain
+from pathlib import PurePosixPath
 from typing import Any
 
 from portkey_migrate.core.checks import check
@@ -23,10 +24,12 @@ from portkey_migrate.data.exports.repository import exports_of
 from portkey_migrate.inspection.nodes.k3s_servers import machine_of
 from portkey_migrate.inspection.nodes.machine_data import MachineData, only_node
 from portkey_migrate.inspection.nodes.placement import quantity
+from portkey_migrate.inspection.storage.longhorn_scheduling import Replicas
+from portkey_migrate.inspection.storage.longhorn_settings import KEPT_FREE, share
 from portkey_migrate.machines.talos import boards, longhorn_room
 from portkey_migrate.machines.talos.discovery import data_on, hardware_of
 from portkey_migrate.machines.talos.installation import k3s_machines
-from portkey_migrate.machines.talos.longhorn_checks import lacks_of_longhorn
+from portkey_migrate.machines.talos.longhorn_room import Storage
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.talos.documents import documents_of
 
@@ -57,7 +60,12 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
 # ---- checks ----
 
 
-@check(real_case="../long/moves/test_fit_of_talos.py::test_small_disk_blocks", reads=("source", "hosts"), sources="facts/talos#room-on-the-disk")
+@check(
+    real_case="../long/moves/test_fit_of_talos.py::test_small_disk_blocks",
+    reads=("source", "hosts"),
+    sources="facts/talos#room-on-the-disk",
+    settled_by=("drain",),
+)
 def talos_disks_have_room(context: Context) -> CheckResult:
     """The disks for Talos hold the images, and the volumes that are copied from the machines of K3s. Longhorn needs the full size of its claims."""
     plan = context.plan
@@ -100,9 +108,9 @@ def _has_further_volumes(plan: Plan) -> bool:
 def room_on_smaller_disk(context: Context, disk: Disk) -> CheckResult:
     """The room on a disk that was chosen after the conversion had begun. Once K3s has ended, only the exports tell the size of the data."""
     plan = context.plan
-    if plan.all_at_once is None and context.machine is not None and not context.machine.is_last_server:
+    if not plan.moves_at_once and context.machine is not None and not context.machine.is_last_server:
         return talos_disks_have_room(context)
-    has_all_data = plan.all_at_once is not None and len(plan.nodes) == 1 and not _has_further_volumes(plan)
+    has_all_data = plan.moves_at_once and len(plan.nodes) == 1 and not _has_further_volumes(plan)
     data = sum(backup["bytes"] for backup in exports_of(context).sizes()) if has_all_data else 0
     if data < room_on(disk.size):
         return ok()
@@ -171,3 +179,44 @@ def talos_disk_has_no_data(context: Context) -> CheckResult:
     if found:
         return warn(f"the Talos disk of {name} may have the only copy of {listed(found, _SHOWN)}", value=len(found), threshold=0, cluster="target")
     return ok(f"the Talos disk of {name} has no volume", value=0, threshold=0, cluster="target")
+
+
+# ---- Longhorn on the last day. `plan-can-finish` judges the days before ----
+
+
+_GUIDE = "docs/guides/longhorn.md"
+
+
+def lacks_of_longhorn(context: Context, storage: Storage, larger_disk: str) -> Iterator[CheckResult]:
+    """`larger_disk`: the advice for a disk that holds all."""
+    yield from _erased_disks(context, storage)
+    for place in storage.unmounted:
+        yield warn(f"no volume of {place.node} has {place.path}, which Longhorn is to use", f"add one to its patches: {_GUIDE}#disks")
+    claims = [*chain.from_iterable(storage.claims.values())]
+    replicas = storage.empty.with_disks(chain.from_iterable(storage.places.values())).with_claims([*storage.existing, *claims])
+    if lack := storage.lack(replicas, claims):
+        ways = ", or ".join(lack.ways_out)
+        yield block(lack.what, [larger_disk, f"otherwise, {ways}"] if lack.is_about_size and not storage.apart_from_talos else ways)
+    possible = {claim: min(claim.replicas, len({place.node for place in replicas.free if claim.may_use(place)})) for claim in claims}
+    if degraded := [claim.name for claim, count in possible.items() if len(replicas.placed[claim]) < count]:
+        fix = "use a larger disk for Longhorn" if storage.apart_from_talos else larger_disk
+        yield warn(f"Longhorn has no room for all replicas of {listed(degraded)}", fix)
+    yield from _full_disks(storage, replicas)
+
+
+def _erased_disks(context: Context, storage: Storage) -> Iterator[CheckResult]:
+    for node, _, hardware in k3s_machines(context) if storage.kept else ():
+        for old in (old for place, old in storage.kept.items() if place.node == node.name):
+            above = [(len(mount), disk.name) for disk in hardware.disks for mount in disk.mounts if PurePosixPath(old.path).is_relative_to(mount)]
+            if above and max(above)[1] in hardware.erased:
+                what = f"Talos would erase the disk with {old.path} of {node.name}, which a patch gives to Longhorn"
+                yield block(what, f"name another `install-disk`, or take the disk out of that patch: {_GUIDE}#disks")
+
+
+def _full_disks(storage: Storage, replicas: Replicas) -> Iterator[CheckResult]:
+    """Longhorn counts the files of K3s only as used space, and places nothing on a disk with too little left."""
+    for place, old in storage.kept.items():
+        copies = sum(claim.used * places.count(place) for claim, places in replicas.placed.items())
+        if old.used + copies > old.size * (1 - share(storage.settings, KEPT_FREE)):
+            what = f"the files of K3s take {old.used // GIB} GiB in {old.path} of {place.node}, which leaves too little for the copies"
+            yield warn(what, f"once Longhorn runs on that machine with Talos, delete the old replicas: {_GUIDE}#the-replicas-of-k3s")

@@ -35,6 +35,7 @@ from portkey_migrate.core.model.results import (
 )
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes import k3s_servers
 from portkey_migrate.inspection.nodes.k3s_servers import service_of
 from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, architecture_on_talos
@@ -117,7 +118,8 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
         erased = f"Talos will erase {' or '.join(map(str, disks))} of {node.name}"
         if iso := _iso_of(context, node):
             yield ok(erased, **{FOR_THE_QUESTION: f"Have a USB stick with {iso} ready.", ABOUT_THE_DRAIN: True})
-        is_for_the_evening = context.node is None and any(disk.has_k3s for disk in disks)  # a conversion has a question of its own
+        is_ahead = context.node is None or context.comes_later  # a conversion has a question of its own
+        is_for_the_evening = is_ahead and any(disk.has_k3s for disk in disks)
         statement = f"{erased}, and then no rollback is possible. To keep K3s, set `install-disk` in the plan to another disk."
         yield ok(erased, **({FOR_THE_QUESTION: statement} if is_for_the_evening else {}))
 
@@ -128,7 +130,7 @@ def _iso_of(context: Context, node: Node) -> str:
     if context.machine is not None:
         labels = context.machine.labels
     else:
-        labels = next((k3s_servers.labels_of(found) for found in context.list("source", "Node") if found["metadata"]["name"] == node.name), {})
+        labels = next((ObjectMeta(found).labels for found in context.list("source", "Node") if found["metadata"]["name"] == node.name), {})
     return build.iso_url(architecture_on_talos(labels[ARCHITECTURE])) if build is not None and ARCHITECTURE in labels else ""
 
 
@@ -212,7 +214,9 @@ def _name_server(context: Context, node: Node, address: str) -> Iterator[CheckRe
     """Talos needs it to download its images."""
     server = node.machine.nameserver
     if server and server in addresses_of_k3s(context):
-        is_stopped = context.plan.all_at_once is not None or server == address or (context.machine is not None and context.machine.is_last_server)
+        # What K3s still serves at its end is known only then.
+        ends_k3s = context.machine is not None and context.machine.is_last_server and not context.comes_later
+        is_stopped = context.plan.moves_at_once or server == address or ends_k3s
         yield (block if is_stopped else warn)(
             f"the name server {server} is on K3s, and Talos cannot download its images while that is stopped",
             Fix("set another one in phases/migration.yaml", "machines: {nameserver: ADDRESS}"),
@@ -223,6 +227,7 @@ def _name_server(context: Context, node: Node, address: str) -> Iterator[CheckRe
     real_case="test_talos_configuration.py::test_own_configuration_needs_its_secrets",
     reads=("talos",),
     sources="facts/talos#secrets",
+    settled_by=("node", "time"),
 )
 def talos_secrets_fit(context: Context) -> CheckResult:
     """The secrets that `migrate` has are those of your own machine configurations, and of a Talos cluster that exists already."""
@@ -293,7 +298,7 @@ def installer_fits_the_machine(context: Context) -> CheckResult:
     return ok(f"both are for the platform {wanted[1]}", **values)
 
 
-@check(scenario="installer-missing", reads=(REGISTRY,), sources="facts/talos#the-installer-image")
+@check(scenario="installer-missing", reads=(REGISTRY,), sources="facts/talos#the-installer-image", warns_ahead=False)
 def installer_image_exists(context: Context) -> CheckResult:
     """The registry has the installer image of the node (for a task: of all). It only warns if this computer cannot find that out."""
     plan = context.plan

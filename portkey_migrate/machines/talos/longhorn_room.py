@@ -17,7 +17,7 @@ from portkey_migrate.core.model.ways import COPY, EXPORT, REPLICATE, VolumeSetti
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.discovery import Mount, list_mounts
-from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, annotations_of, labels_of, read_cluster
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, ObjectMeta, read_cluster
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.nodes.placement import quantity
@@ -106,13 +106,13 @@ def read_storage(context: Context, system_disks: Mapping[str, float]) -> Storage
     k3s = read_cluster(context, "source")
     own = {kind: readable(context, "target", kind) or () for kind in (names.SETTING, names.NODE) if is_installed}
     settings = {**_planned_settings(k3s, plan), **names.in_objects(own.get(names.SETTING, ()))}
-    live = {node["metadata"]["name"]: names.layout_in(node) for node in own.get(names.NODE, ())}
-    joined = {node["metadata"]["name"]: node for node in context.list("target", "Node")} if context.has_target else {}
-    nodes = {node["metadata"]["name"]: node for node in k3s.list("Node")}
+    live = {ObjectMeta(node).name: names.layout_in(node) for node in own.get(names.NODE, ())}
+    joined = {ObjectMeta(node).name: node for node in context.list("target", "Node")} if context.has_target else {}
+    nodes = {ObjectMeta(node).name: node for node in k3s.list("Node")}
     machines = {}
     for name, node in plan.nodes.items():
         recorded = context.migration.recorded(f"node/{name}")
-        labels = labels_of(nodes[name]) if name in nodes else recorded.labels if isinstance(recorded, NodeInventory) else {}
+        labels = ObjectMeta(nodes[name]).labels if name in nodes else recorded.labels if isinstance(recorded, NodeInventory) else {}
         known = joined.get(name) or {"metadata": {"labels": labels}}
         machines[name] = Machine(known, documents_of(node, plan), system_disks.get(name, 0))
     storage = planned_storage(k3s, settings, {name: machine for name, machine in machines.items() if name not in live})
@@ -166,7 +166,10 @@ def planned_storage(k3s: ClusterObjects, settings: Settings, machines: Mapping[s
     places, kept, unmounted = {}, dict[Place, Disk](), []
     for name, machine in machines.items():
         own = node_metadata(machine.documents)
-        metadata = {"labels": {**labels_of(machine.node), **own["labels"]}, "annotations": {**annotations_of(machine.node), **own["annotations"]}}
+        metadata = {
+            "labels": {**ObjectMeta(machine.node).labels, **own["labels"]},
+            "annotations": {**ObjectMeta(machine.node).annotations, **own["annotations"]},
+        }
         layout = names.first_layout({"metadata": metadata}, settings)
         old = {disk.name: disk for disk in on_k3s.get(name, Layout()).disks}
         mounted = {disk.path: old.get(disk.name) for disk in layout.disks if has_own_volume(disk.path, machine.documents)}
@@ -214,7 +217,7 @@ def _existing_claims(claims: Iterable[Object], classes: Sequence[Object]) -> Ite
 
 def _claim(name: str, size: str, of_class: str | None, classes: Sequence[Object]) -> Claim | None:
     """None: its class is not of Longhorn. A claim without a known class gets the default one."""
-    named = [found for found in classes if found["metadata"]["name"] == of_class]
+    named = [found for found in classes if ObjectMeta(found).name == of_class]
     chosen = next(reversed(named or [*filter(is_default_class, classes)]), {})
     if chosen.get("provisioner") != DRIVER:
         return None
@@ -225,7 +228,7 @@ def _claim(name: str, size: str, of_class: str | None, classes: Sequence[Object]
 
 def _volume_of(claim: Object | None, k3s: ClusterObjects) -> Object | None:
     handle = value_at(k3s.get(ObjectKey("PersistentVolume", "", value_at(claim, "spec.volumeName"))), "spec.csi.volumeHandle")
-    return next((volume for volume in k3s.list(names.VOLUME) if volume["metadata"]["name"] == handle), None)
+    return next((volume for volume in k3s.list(names.VOLUME) if ObjectMeta(volume).name == handle), None)
 
 
 def _replicas_on_k3s(k3s: ClusterObjects) -> Replicas:

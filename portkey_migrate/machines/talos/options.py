@@ -31,6 +31,7 @@ _Nodes = Mapping[str, Mapping[str, Any]]
     real_case="test_talos_installation.py::test_patches_of_init_reach_the_installed_machine",
     reads=("source",),
     sources="facts/k3s#options-of-a-node, facts/talos#flags-of-kubernetes",
+    settled_by=("node",),
 )
 def talos_gets_the_options(context: Context) -> CheckResult:
     """The patches give each machine the flags that K3s passes to Kubernetes, and no taint of a control plane ends unnoticed."""

@@ -92,7 +92,7 @@ class _Machine:
         yield from self._try_installer()
         yield from self._try_shares()
         # When it is a machine's turn in an evening, the name server of its old system may have stopped with the apps.
-        if self._context.node is None or self._context.plan.all_at_once is None:
+        if self._context.node is None or self._context.comes_later or not self._context.plan.moves_at_once:
             yield from self._try_search_domains()
 
     def _try_installer(self) -> Iterator[CheckResult]:
@@ -144,7 +144,7 @@ class _Machine:
             yield ok("the time server was not tried, because your files name none with plain NTP")
             return
         is_chosen = sets_time(self._documents)
-        stopped = addresses_of_k3s(self._context) if plan.all_at_once is not None else {self._address}
+        stopped = addresses_of_k3s(self._context) if plan.moves_at_once else {self._address}
         found = [*chain.from_iterable(self._addresses_of(servers))]
         addresses = [address for address in dict.fromkeys(found) if address not in stopped and not address.startswith("127.")]
         if probes.with_the_time(self._read, addresses):

@@ -18,13 +18,13 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.architectures import LOSS, Builds, architecture_of, architectures_in, images_of, lacking_images, read_builds
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
 from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, ARM_32
 from portkey_migrate.inspection.nodes.placement import is_selected, places_of
-from portkey_migrate.inspection.nodes.talos_nodes import patch_lines, talos_nodes, talos_runs
+from portkey_migrate.inspection.nodes.talos_nodes import patch_lines, talos_nodes
 from portkey_migrate.inspection.workloads.images import images_from_the_disk
 from portkey_migrate.machines.drain import pods_on
 
@@ -42,6 +42,8 @@ class _Start(NamedTuple):
     real_case="test_plan_remedies.py::test_image_gets_its_machine",
     needs_target=False,
     sources="facts/kubernetes#architectures-of-images",
+    settled_by=("commit",),
+    foresees=True,
 )
 def images_fit_the_machines(context: Context) -> CheckResult:
     """In a home with several architectures, a move or a drain can start a Pod only on a machine for which its images are built.
@@ -63,10 +65,12 @@ def images_fit_the_machines(context: Context) -> CheckResult:
 def _of_app(context: Context) -> Iterator[_Start]:
     """If the plan creates Talos, a machine that it does not convert gets no Pod."""
     inventory = inventory_of(context)
-    planned = context.plan.nodes if not talos_runs(context) else ()
+    planned = context.plan.nodes if not context.can_ask_talos else ()
     for member in starting_members(inventory) if not inventory.installed else ():
         spec = spec_on_talos(context, member)
-        nodes = [node for node in selected_nodes(context, spec) if not repelling_taints(spec, node) and (not planned or _name(node) in planned)]
+        nodes = [
+            node for node in selected_nodes(context, spec) if not repelling_taints(spec, node) and (not planned or ObjectMeta(node).name in planned)
+        ]
         on_k3s = pod_spec(member.kind, context.get(member.ref("source")).object)
         yield _Start(ObjectKey(member.kind, member.namespace, member.name), on_k3s, nodes, context.subject)
 
@@ -75,7 +79,7 @@ def _of_drain(context: Context, machine: str) -> Iterator[_Start]:
     if context.machine is not None and context.machine.is_last_server:
         return
     assignment = read_assignment(context)
-    others = [place.node for place in places_of(context, "source") if _name(place.node) != machine]
+    others = [place.node for place in places_of(context, "source") if ObjectMeta(place.node).name != machine]
     for pod in (pod for pod in pods_on(context, machine) if ObjectKey.of(pod) in assignment.objects):
         workload = assignment.index.top(ObjectKey.of(pod))
         nodes = [node for node in others if is_selected(pod, node) and not repelling_taints(pod["spec"], node)]
@@ -106,14 +110,14 @@ def _wrong_machine(context: Context, start: _Start, builds: Mapping[str, Builds]
     workload = f"{start.workload.kind} {start.workload.name}"
     what = f"{image} is not built for {architecture_of(wrong[0])}"
     if fitting and (context.node is not None or len(wrong) < len(start.nodes)):
-        what += f", and {workload} could start on {listed([*map(_name, wrong)])}"
+        what += f", and {workload} could start on {listed([ObjectMeta(node).name for node in wrong])}"
         fix = _select(context, start.workload, fitting)
     else:
         what += f", so Talos has no machine for {workload}"
         possible = " or ".join(name for name in fitting if name != ARM_32)
         machine = f"first give Talos a machine with {possible}, or " if possible else ""
         fix = [Fix(f"{machine}give {workload} an image that is also built for {architecture_of(wrong[0])}")]
-    if context.node is None and talos_runs(context) and context.exists(start.workload.ref("target")):
+    if context.node is None and context.can_ask_talos and context.exists(start.workload.ref("target")):
         fix.append(Fix("after a change to the workload, remove the copy that Talos has", back_to_planned(context.subject)))
     images = chain.from_iterable(lacking_images(start.spec, node, builds) for node in wrong)
     return report(context, LOSS, images, what, fix, subject=start.subject, cluster="both")
@@ -144,14 +148,10 @@ def _doubt(start: _Start, builds: Mapping[str, Builds]) -> CheckResult | None:
 
 def _databases_of_32_bits(context: Context) -> Iterator[CheckResult]:
     inventory = inventory_of(context)
-    narrow = {_name(node) for node in context.list("source", "Node") if architecture_of(node) == ARM_32}
+    narrow = {ObjectMeta(node).name for node in context.list("source", "Node") if architecture_of(node) == ARM_32}
     servers = {database.member for database in inventory.databases if database.engine == "postgres"}
     for member in inventory.members:
         if member.label in servers and narrow.intersection(nodes_of(context.pods(member.ref("source")))):
             what = f"PostgreSQL in {member.kind} {member.name} runs on 32-bit ARM, and its 64-bit build on Talos refuses these files"
             fix = "restore a dump into a PostgreSQL on a 64-bit machine first, or move the app by hand (`migrate adopt`)"
             yield report(context, LOSS, [f"{member.kind}/{member.label}"], what, fix, cluster="both")
-
-
-def _name(node: Object) -> str:
-    return str(node["metadata"]["name"])

@@ -18,7 +18,6 @@ from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory, Entry, Node, Ref
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.trials import SKIP
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step, inventory_of
@@ -121,7 +120,7 @@ def optional_permissions(context: Context) -> list[Permission]:
         *operated,
         *_for_ownership(context),
         *grants,
-        *(FOR_REFRESH if inventory_of(context).strategy == ROLLING else ()),
+        *(FOR_REFRESH if inventory_of(context).moves_alone else ()),
         *_for_trial(context),
     ]
 
@@ -137,7 +136,7 @@ def _for_ownership(context: Context) -> Iterator[Permission]:
 def _for_trial(context: Context) -> list[Permission]:
     """The printed roles have these if the plan asks for a trial. An app moves without them, untried."""
     is_planned = context.app is not None and context.app.trial != SKIP
-    needed = FOR_TRIAL if inventory_of(context).strategy == ROLLING else FOR_TRIAL_ON_K3S
+    needed = FOR_TRIAL if inventory_of(context).moves_alone else FOR_TRIAL_ON_K3S
     return [permission._replace(without_it="") for permission in needed] if is_planned else needed
 
 
@@ -217,7 +216,7 @@ def _for_local_images(inventory: AppInventory) -> Iterator[Permission]:
 
 def _for_originals(inventory: AppInventory) -> Iterator[Permission]:
     """The objects that a move copies. If everything moves at once, they come from the export."""
-    if inventory.strategy == ROLLING:
+    if inventory.moves_alone:
         yield from (Permission("get", "source", key.kind, key.namespace) for key in map(ObjectKey.parse, inventory.objects))
 
 
@@ -248,19 +247,19 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
             yield from (Permission("list", side, kind) for kind in writers.READ)
     yield from _for_local_images(inventory)
     yield from _for_originals(inventory)
-    yield from _for_dry_runs(inventory) if inventory.strategy != ROLLING else ()
+    yield from () if inventory.moves_alone else _for_dry_runs(inventory)
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
-        yield from (*_for_changes(namespace), *_for_placeholders(namespace)) if inventory.strategy == ROLLING else ()
-        yield from _behind_a_login(namespace) if inventory.has_relays or inventory.strategy != ROLLING else ()
+        yield from (*_for_changes(namespace), *_for_placeholders(namespace)) if inventory.moves_alone else ()
+        yield from _behind_a_login(namespace) if inventory.has_relays or not inventory.moves_alone else ()
         yield from (Permission("list", "target", kind, namespace) for kind in RUNS)
         if not inventory.has_namespace_fence:
             yield from (Permission("list", "source", kind, namespace) for kind in TEMPLATES)
             yield Permission("list", "target", "ResourceQuota", namespace)
         # Counts rows, saves a dump and lists files. The role of an earlier release has it only for the first two.
         yield from (Permission("create", side, "Pod", namespace, "exec", "" if is_counted else _NOT_MEASURED) for side in SIDES)
-        if inventory.copied and inventory.strategy == ROLLING:  # the role of an earlier release lacks them
+        if inventory.copied and inventory.moves_alone:  # the role of an earlier release lacks them
             lack = "the app can read the files that a rollback keeps"
             yield from (Permission(verb, "source", "PersistentVolumeClaim", namespace, without_it=lack) for verb in ("create", "delete"))
         if inventory.volumes:
@@ -272,6 +271,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
     needs_target=False,
     scenario="permission-missing",
     sources="facts/kubernetes#permissions, facts/ceph#blocklist, facts/proxmox#privileges",
+    settled_by=("node", "time"),
 )
 def permissions_suffice(context: Context) -> CheckResult:
     """Both clusters, and Proxmox for a node or a USB device, allow every call that the move and its rollback send, and every read that they need."""

@@ -18,12 +18,10 @@ from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.data.backups import KEEPS, keeps_enough
-from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.workloads.images import digest, image_ids
 
-#: These pass only after the owner has committed a change to Git. `migrate init` writes a task for each.
-CHECKS_NEEDING_A_COMMIT = ("applicationsets-tolerate-a-pause", "parent-applications-tolerate-a-pause", "retain-is-rendered")
 _OPTIONS = "argocd.argoproj.io/sync-options"
 #: Generators that create an Application for each new folder, repository or cluster, without a list of names.
 _OPEN = frozenset({"git", "scmProvider", "pullRequest", "clusters", "plugin", "clusterDecisionResource"})
@@ -39,10 +37,6 @@ def _apps(plan: Plan, but: str = "") -> frozenset[str]:
     return frozenset(name for app in plan.apps.values() if app.method != but for name in (app.name, *app.members))
 
 
-def _named(item: Mapping[str, Any]) -> str:
-    return str(item["metadata"]["name"])
-
-
 def _lines(*parts: Iterable[str]) -> list[Fix]:
     return [line for part in parts for line in file_lines(*part)]
 
@@ -50,11 +44,16 @@ def _lines(*parts: Iterable[str]) -> list[Fix]:
 # ---- ApplicationSets ----
 
 
-@check(for_tasks=True, scenario="pause-not-tolerated", sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal")
+@check(
+    for_tasks=True,
+    scenario="pause-not-tolerated",
+    sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal",
+    settled_by=("commit",),
+)
 def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
     """No ApplicationSet on either cluster reverts the sync policy of its Applications. Otherwise a paused sync resumes within a second."""
     sets = [(side, found) for side in context.sides for found in objects(context, side, "ApplicationSet")]
-    reverting = [(side, _named(found)) for side, found in sets if not tolerates_pause(found)]
+    reverting = [(side, ObjectMeta(found).name) for side, found in sets if not tolerates_pause(found)]
     values = {"value": len(reverting), "threshold": 0, "cluster": "both"}
     if reverting:
         fix = _lines(*(
@@ -70,6 +69,7 @@ def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
     real_case="test_plan_remedies.py::test_root_application_gets_its_commit",
     reads=("source",),
     sources="facts/argo-cd#self-heal",
+    settled_by=("commit",),
 )
 def parent_applications_tolerate_a_pause(context: Context) -> CheckResult:
     """No Application on K3s, such as a root, reverts the sync policy of the Application of an app."""
@@ -108,11 +108,11 @@ def _followed(context: Context, side: str) -> Iterator[tuple[tuple[str, str], st
         sources = [*(value_at(application, "spec.sources") or []), *([single] if single else [])]
         for source in sources:
             if not source.get("chart"):
-                yield ("Application", _named(application)), str(source.get("repoURL", "")), str(source.get("targetRevision") or "")
+                yield ("Application", ObjectMeta(application).name), str(source.get("repoURL", "")), str(source.get("targetRevision") or "")
     for application_set in objects(context, side, "ApplicationSet"):
         for kind, generator in generators_in(value_at(application_set, "spec.generators") or []):
             if kind == "git":
-                yield ("ApplicationSet", _named(application_set)), str(generator.get("repoURL", "")), str(generator.get("revision") or "")
+                yield ("ApplicationSet", ObjectMeta(application_set).name), str(generator.get("repoURL", "")), str(generator.get("revision") or "")
 
 
 @check(for_tasks=True, scenario="target-follows-everything", reads=("target",), sources="facts/argo-cd#a-second-argo-cd-on-one-repository")
@@ -121,10 +121,10 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
     if not context.has_target:
         return skip("the target does not exist yet, so it follows nothing", cluster="target")
     apps, problems, fixes = _apps(context.plan), [], []
-    applications = {_named(application): application for application in objects(context, "target", "Application")}
+    applications = {ObjectMeta(application).name: application for application in objects(context, "target", "Application")}
     for application_set in objects(context, "target", "ApplicationSet"):
         name, open_ = (
-            _named(application_set),
+            ObjectMeta(application_set).name,
             sorted({kind for kind, _ in generators_in(value_at(application_set, "spec.generators") or []) if kind in _OPEN}),
         )
         automated = value_at(application_set, "spec.template.spec.syncPolicy.automated") is not None
@@ -152,20 +152,20 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
 def _made_by(context: Context, set_: str, on_target: Mapping[str, Mapping[str, Any]]) -> frozenset[str]:
     """The Applications that an ApplicationSet owns on either cluster."""
     both = [*on_target.values(), *objects(context, "source", "Application")]
-    return frozenset(_named(application) for application in both if is_owned(application, "ApplicationSet", set_))
+    return frozenset(ObjectMeta(application).name for application in both if is_owned(application, "ApplicationSet", set_))
 
 
 # ---- backups and volumes ----
 
 
-@check(for_tasks=True, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
+@check(for_tasks=True, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention", settled_by=("commit",))
 def retain_is_rendered(context: Context) -> CheckResult:
     """Every ReplicationSource of the source keeps at least three backups. Without `retain`, restic keeps only the last one."""
     sources = [source for source in context.list("source", "ReplicationSource") if uses_restic(source)]
     few = [source for source in sources if not keeps_enough(source, context.now()).passes]
     values = {"value": len(few), "threshold": 0, "cluster": "source"}
     if few:
-        names = [f"{source['metadata']['namespace']}/{_named(source)}" for source in few]
+        names = [f"{ObjectMeta(source).namespace}/{ObjectMeta(source).name}" for source in few]
         fix = _lines(*((f"# source: ReplicationSource {name}", "spec:", '  restic: {retain: {last: "3", daily: 7, weekly: 4}}') for name in names))
         return block(f"restic keeps fewer than {KEEPS} backups of {', '.join(names)}", fix, **values)
     if not sources:
@@ -189,7 +189,7 @@ def claims_are_never_pruned(context: Context) -> CheckResult:
             if (meta["namespace"], meta["name"]) not in rendered and value_at(claim, TRACKED_BY) is None:
                 continue
             checked += 1
-            options = {option.strip() for option in annotations_of(claim).get(_OPTIONS, "").split(",")}
+            options = {option.strip() for option in ObjectMeta(claim).annotations.get(_OPTIONS, "").split(",")}
             if not {"Prune=false", "Delete=false"} <= options:
                 unprotected.append((side, f"{meta['namespace']}/{meta['name']}"))
     values = {"value": len(unprotected), "threshold": 0, "cluster": "both"}
@@ -212,7 +212,7 @@ def images_are_by_digest(context: Context) -> CheckResult:
     apps, all_, without_digest, runs = _apps(context.plan, but="singleton"), 0, [], _running(context)
     for kind in ("Deployment", "StatefulSet"):
         for workload in context.list("source", kind):
-            namespace, name = workload["metadata"]["namespace"], _named(workload)
+            namespace, name = ObjectMeta(workload).namespace, ObjectMeta(workload).name
             if name not in apps:
                 continue
             for container in containers_of(pod_spec(kind, workload)):
@@ -236,5 +236,5 @@ def _running(context: Context) -> dict[tuple[str, str], str]:
         named = {str(container["name"]): str(container.get("image", "")) for container in containers_of(pod["spec"])}
         for container, image in image_ids(pod).items():
             if found := digest(image):
-                out[pod["metadata"]["namespace"], named.get(container, "")] = found
+                out[ObjectMeta(pod).namespace, named.get(container, "")] = found
     return out

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import chain
 
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
@@ -11,7 +12,7 @@ from portkey_migrate.apps.platform.later_settings import settings_that_would_end
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
-from portkey_migrate.core.errors import Blocked, Unreachable, Usage
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import AppInventory, Plan
 from portkey_migrate.core.model.changes import ObjectKey
@@ -22,7 +23,6 @@ from portkey_migrate.inspection.assignment.selection import selectors_by_name
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.platform.provided import task_for_method, tasks_before
 from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
-from portkey_migrate.moves.checks.all_machines import not_checked, obstacles_of_other_machines
 from portkey_migrate.moves.order.proof import prove
 from portkey_migrate.traffic.acme.task import traefik_certificates_can_move
 
@@ -31,11 +31,11 @@ _SOURCES = "facts/k3s#the-last-server"
 _CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish"
 
 
-@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES, causes=("unassigned",))
 def everything_is_assigned(context: Context) -> CheckResult:
     """Each workload, claim and route of K3s moves or is left behind by the plan. Talos has the newest keys and settings, and all are healthy."""
     result = _unassigned(context)
-    if not result.passes or context.plan.all_at_once is not None or not context.has_target:
+    if not result.passes or not context.can_ask_talos:
         return result
     results = [*settings_that_would_end(context), health_of_the_platform(context)]
     for subject in (f"app/{name}" for name in context.plan.apps):
@@ -58,7 +58,7 @@ def _unassigned(context: Context) -> CheckResult:
     return ok("each workload, claim and route of K3s is accounted for", value=0, threshold=0, cluster="source")
 
 
-@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES, settled_by=("drain", "time"), causes=("order",))
 def plan_can_finish(context: Context) -> CheckResult:
     """Before K3s loses its first machine: no app or machine is refused, the order works to its end, and nothing would end with K3s unnamed."""
     plan = context.plan
@@ -66,16 +66,21 @@ def plan_can_finish(context: Context) -> CheckResult:
         return skip("a new machine takes nothing from K3s", cluster="source")
     if any(context.migration.reached(f"node/{name}", "detached") for name in plan.k3s_machines):
         return skip("a machine has left K3s already", cluster="source")
-    if refused := context.migration.stranded():
-        what = f"the plan cannot finish, because these apps cannot move: {listed([f'{name} ({why})' for name, why in refused.items()], _SHOWN)}"
-        return block(what, Fix(to_copy="migrate preflight"), value=len(refused), threshold=0, cluster="source")
+    if refused := context.migration.ahead().stranded():
+        apps = listed([f"{name} ({result.message})" for name, result in refused.items()], _SHOWN)
+        what = f"the plan cannot finish, because these apps cannot move: {apps}"
+        refusal = block(what, Fix(to_copy="migrate preflight"), value=len(refused), threshold=0, cluster="source")
+        return refusal.caused_by(*chain.from_iterable(result.causes for result in refused.values()))
     order = prove(context)
-    data = [data_on_machines_is_in_the_plan] if plan.all_at_once is None else []  # `begin-downtime` runs it itself
+    data = [] if plan.moves_at_once else [data_on_machines_is_in_the_plan]  # `begin-downtime` runs it itself
     before_the_end = (everything_is_assigned, *data) if order.passes and ends_k3s(plan, context) else ()
-    result = next((result for run in before_the_end if not (result := run(context)).passes), order)
+    result = next((result.caused_by(*run.causes) for run in before_the_end if not (result := run(context)).passes), order)
     if not result.passes:
         return result
-    return worst_of([result, *_certificates_of_traefik(context), _applications_reach_talos(context), *_other_machines(context)], result)
+    # `begin-downtime` has a row for each check of a conversion. When it asks again after its question, this check stands for them.
+    has_rows = plan.moves_at_once and plan_can_finish.id not in context.results
+    other_nodes = () if has_rows else context.migration.ahead().obstacles(but=context.subject)
+    return worst_of([result, *_certificates_of_traefik(context), _applications_reach_talos(context), *other_nodes], result)
 
 
 def _certificates_of_traefik(context: Context) -> list[CheckResult]:
@@ -96,17 +101,6 @@ def _applications_reach_talos(context: Context) -> CheckResult:
                 fix = FileEdit("unless you create it yourself, add after the task that installs Argo CD", f"- {{ task: {COPY_APPLICATIONS} }}")
                 return warn(f"app/{app} needs Application {application.name} on Talos, and no earlier task copies it", fix, cluster="source")
     return ok("a task copies the Applications to Talos")
-
-
-def _other_machines(context: Context) -> list[CheckResult]:
-    """A machine that does not answer is an obstacle like any other, and does not end the checks of the subject."""
-    try:
-        try:
-            return [*obstacles_of_other_machines(context)]
-        except Unreachable:  # a single lost reply
-            return [*obstacles_of_other_machines(context)]
-    except (Unreachable, Usage) as error:
-        return [not_checked(context.plan, error)]
 
 
 def _entries_for_routes(context: Context, unassigned: Sequence[str]) -> list[Fix]:

@@ -78,7 +78,7 @@ def parked(subjects: Subjects, transition: Transition | None, subject: Subject, 
     step = f"{transition.leaves} -> {transition.reaches}" if transition is not None else subject.state
     what, why = f"{subject.id} has stopped in {step}: {error.what}", "; ".join(filter(None, (more, error.why)))
     hints = _ways_on_and_back(subjects, subject)
-    if transition is not None and transition.direction == "back" and subject.kind == "app" and subjects.plan.all_at_once is None:
+    if transition is not None and transition.direction == "back" and subject.kind == "app" and not subjects.plan.moves_at_once:
         hints = [Hint(f"migrate rollback {arguments(subject.id)}", "tries again")]
         is_up = not outages.is_down(subjects.journal.transitions(subject.id))
         if is_up and subjects.method(subject).outage_states and subjects.find(subject.id).serves == "target":
@@ -90,7 +90,7 @@ def _ways_on_and_back(subjects: Subjects, subject: Subject) -> list[Hint]:
     """Only commands that can work. A machine's next state can need a task, and after the end of K3s the apps of one evening return together."""
     own = arguments(subject.id)
     nodes = [subjects.find(f"node/{name}") for name in subjects.plan.nodes]
-    is_evening = subjects.plan.all_at_once is not None and any(map(subjects.recorded_method, nodes))
+    is_evening = subjects.plan.moves_at_once and any(map(subjects.recorded_method, nodes))
     again = Hint("migrate advance" if is_evening or subject.kind == "node" else f"migrate advance {own}", "tries again")
     returning = nodes if is_evening else [subject]
     if any(why_no_rollback(subjects, other, subjects.full_lifecycle(other).rollback_state) for other in returning):

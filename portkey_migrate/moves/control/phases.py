@@ -73,7 +73,7 @@ class Phases:
 
     def _past_a_stuck_app(self) -> list[Hint]:
         """The command for the next app of an evening, which is still down. The operator decides, because it may need the stuck one."""
-        if self.plan.all_at_once is None:
+        if not self.plan.moves_at_once:
             return []
         stuck = {move.subject.id for move in unfinished(self.subjects)}
         for item in self._items_left():
@@ -163,7 +163,7 @@ class Phases:
 
     def _lacks_talos(self) -> bool:
         """Whether Talos is off and may return. If everything has moved at once, the machines return first, and nothing is undone on Talos."""
-        if not self.transitions.waiver.talos_is_off or self.plan.all_at_once is not None:
+        if not self.transitions.waiver.talos_is_off or self.plan.moves_at_once:
             return False
         context = self.subjects.phase_context("all")
         return context.has_target and not target_has_ended(context)

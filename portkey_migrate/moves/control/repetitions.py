@@ -108,7 +108,7 @@ def _sent_configurations(subjects: Subjects, subject: Subject) -> list[tuple[Tra
 def _refuse_while_k3s_runs(context: Context, node: Node) -> None:
     """Its apps may have written something that no export has."""
     if (context.get(StopK3s(node.name).ref(context)).object or {}).get("active"):
-        back = "all" if context.plan.all_at_once is not None else f"node {node.name}"
+        back = "all" if context.plan.moves_at_once else f"node {node.name}"
         raise Refused(f"somebody has started K3s on {node.name} again, so its disk can have new data", hint=f"migrate rollback {back}")
 
 

@@ -18,7 +18,7 @@ from portkey_migrate.moves.subjects.subjects import Subjects
 
 def depends_on_machines(subjects: Subjects, subject: Subject) -> bool:
     """Whether the machines are examined when this subject fails. An app that moves alone has to return to K3s without that delay."""
-    return subject.kind != "app" or subjects.plan.all_at_once is not None
+    return subject.kind != "app" or subjects.plan.moves_at_once
 
 
 def add_advice_about_machines(subjects: Subjects, subject: Subject, error: MigrateError) -> None:

@@ -101,6 +101,7 @@ class TransitionRunner:
             result = self._run_check(row, item)
         else:
             result = self._ask_operator(item)
+            self.run.context.migration.read_again()  # the answer can have come much later
             self._outage.is_confirmed |= isinstance(item, Confirm) and result.passes
         self._report(row, item, change, result, self.run.context.clock.monotonic() - began)
         if not result.passes:
@@ -129,7 +130,7 @@ class TransitionRunner:
         return row, change, result
 
     def _run_check(self, row: Row, item: Check) -> CheckResult:
-        check = registry.check_by_id(item.check)
+        check = registry.check_of(item)
         # An app that has answered on Talos has started there, so a longer wait for its routes would only add downtime.
         has_answered = check.confirms == "serves:target" and self.run.context.inventory is not None and self.run.context.inventory.hosts
         may_be_starting = check.confirms.startswith(("answers:", "serves:")) and not has_answered

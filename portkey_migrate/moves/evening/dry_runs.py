@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.each_app import of_each_app
@@ -21,11 +20,10 @@ from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Change, Fields, Member, Observation, Ref, escape_key, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.documents import documents_of
-
-Manifest = Mapping[str, Any]
 
 _BASELINE = Ref("source", "Namespace", "", "pm-pod-security")
 _PROFILE = f"metadata.labels.{escape_key(ENFORCE)}"
@@ -37,7 +35,7 @@ _APPLY_ROLES = "apply the roles that `migrate roles` prints"
 # ---- objects ----
 
 
-@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#dry-runs")
+@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#dry-runs", settled_by=("time",))
 @of_each_app
 def copies_are_valid(context: Context) -> CheckResult:
     """If everything moves at once: in a dry run, K3s accepts each object as Talos will get it."""
@@ -47,7 +45,7 @@ def copies_are_valid(context: Context) -> CheckResult:
     return worst_of(filter(None, problems), ok("K3s accepts each copy in a dry run", cluster="source"))
 
 
-def _problem_of_copy(context: Context, step: CopyObject, rules: Sequence[Manifest]) -> CheckResult | None:
+def _problem_of_copy(context: Context, step: CopyObject, rules: Sequence[Object]) -> CheckResult | None:
     """A copy keeps its name, because the server looks for an existing object last. A webhook would refuse a second Ingress for one host."""
     kube = kube_of(context, "source")
     ref = Ref("source", step.object_kind, step.namespace, step.object)
@@ -98,7 +96,7 @@ class MakeBaselineNamespace(Step):
         return ok() if change.after is None and context.get(change.ref).deleting else super().verify(change, context)
 
 
-@check(real_case=_CASE, when="moving", reads=("source",), sources="facts/talos#pod-security")
+@check(real_case=_CASE, when="moving", reads=("source",), sources="facts/talos#pod-security", settled_by=("time",))
 @of_each_app
 def pods_pass_pod_security(context: Context) -> CheckResult:
     """If everything moves at once: in a dry run, K3s admits each Pod under the Pod Security that its namespace will have on Talos."""
@@ -122,7 +120,7 @@ def _namespace_like_talos(context: Context, namespace: str) -> str:
     return namespace if profile else _BASELINE.name
 
 
-def _pods(context: Context, member: Member) -> Iterator[Manifest]:
+def _pods(context: Context, member: Member) -> Iterator[Object]:
     """An operator will create the Pods that it has now."""
     if member.kind not in BUILT_IN:
         yield from context.pods(member.ref("source"))
@@ -131,7 +129,7 @@ def _pods(context: Context, member: Member) -> Iterator[Manifest]:
         yield {**value_at(copy, workload_kind(member.kind).template), "spec": running_spec(member, copy)}
 
 
-def _admission(context: Context, member: Member, pod: Manifest, namespace: str) -> CheckResult:
+def _admission(context: Context, member: Member, pod: Object, namespace: str) -> CheckResult:
     name = f"the Pod of {member.kind} {member.name}"
     if namespace == _BASELINE.name and not context.exists(_BASELINE):
         return warn(f"the Pods were not tried, because no preparation of an app has created the namespace {namespace}", cluster="source")

@@ -29,7 +29,7 @@ from portkey_migrate.data.exports import repository
 from portkey_migrate.data.relocation.ending import left_by_relocations
 from portkey_migrate.data.relocation.folders import MakeOwnNamespace
 from portkey_migrate.data.volumes.retention import OWN_POLICY, RestorePolicy, has_its_claim
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
@@ -105,7 +105,7 @@ def retained_volumes(context: Context) -> dict[Ref, bool]:
     volumes = context.list("target", "PersistentVolume") if any(app.copied or app.replicated for app in begun_apps(context)) else ()
     retained = [volume for volume in volumes if value_at(volume, OWN_POLICY)]
     is_allowed = bool(retained) and kube_of(context, "target").can_i(verb="patch", kind="PersistentVolume")["allowed"]
-    return {Ref("target", RestorePolicy.kind, "", volume["metadata"]["name"]): is_allowed and has_its_claim(volume, context) for volume in retained}
+    return {Ref("target", RestorePolicy.kind, "", ObjectMeta(volume).name): is_allowed and has_its_claim(volume, context) for volume in retained}
 
 
 def restore_points(context: Context) -> list[Ref]:
@@ -118,7 +118,7 @@ def vm_snapshots(context: Context) -> list[Ref]:
     """The snapshots of the VMs that Proxmox still has."""
     refs = [row.change.ref for _, row in sent_steps(context) if row.change is not None and row.change.call == "create"]
     snapshots = [ref for ref in refs if (ref.system, ref.kind) == ("proxmox", "Snapshot")]
-    vms = {str(vm["metadata"]["name"]) for vm in context.list("proxmox", "VM")} if snapshots else set()
+    vms = {ObjectMeta(vm).name for vm in context.list("proxmox", "VM")} if snapshots else set()
     return [
         ref
         for ref in dict.fromkeys(snapshots)
@@ -161,7 +161,7 @@ def _is_of_journal(manifest: Mapping[str, Any], key: str) -> bool:
 def _fence_labels(steps: Sequence[tuple[Step, Row]], context: Context) -> list[Ref]:
     labels = {(step.ref(context), fence_label(step.own_name)) for step, _ in steps if isinstance(step, LabelFence) and step.side == "target"}
     namespaces = _existing(context, (namespace for namespace, _ in labels))
-    return [Ref("target", LABEL, ref.name, label) for ref, label in labels if ref in namespaces and label in labels_of(namespaces[ref])]
+    return [Ref("target", LABEL, ref.name, label) for ref, label in labels if ref in namespaces and label in ObjectMeta(namespaces[ref]).labels]
 
 
 def _unused_stand_ins(steps: Sequence[tuple[Step, Row]], context: Context) -> list[Ref]:
@@ -184,7 +184,7 @@ def _is_unused(ref: Ref, manifest: Mapping[str, Any], namespaces: Collection[str
     """Anything but a Service with a selector is kept beside any other Pod: without a policy, that Pod could be open to all callers."""
     pods = [pod for pod in context.list("target", "Pod", ref.namespace) if not is_relay(pod)]
     if ref.kind == "Service" and (selector := value_at(manifest, "spec.selector")):
-        return not any(selector.items() <= labels_of(pod).items() for pod in pods)
+        return not any(selector.items() <= ObjectMeta(pod).labels.items() for pod in pods)
     return not pods and ref.namespace not in namespaces
 
 

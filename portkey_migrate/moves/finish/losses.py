@@ -1,14 +1,18 @@
-"""Says in the owner's terms what `migrate finish` takes away. Relays, fences and other helpers are no loss."""
+"""Says in the owner's terms what `migrate finish` takes away, and what has stayed on K3s. Relays, fences and other helpers are no loss."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Ref
-from portkey_migrate.core.text import count
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.data.relocation.ending import OLD_FOLDER
 from portkey_migrate.data.volumes.retention import RestorePolicy
+from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.moves.recipes.finish import DISKS
 from portkey_migrate.moves.recipes.leftovers import KEPT_FILES
 
@@ -26,3 +30,19 @@ def losses_of(removed: Sequence[Ref]) -> Iterator[str]:
         yield f"the old files of {count(folders, 'volume')} that went to another machine"
     if volumes := sum(ref.kind == RestorePolicy.kind for ref in removed):
         yield f"the policy Retain of {count(volumes, 'volume')}: without it, deleting a claim deletes its data"
+
+
+def left_behind(context: Context) -> Iterator[str]:
+    """One sentence for each reason. The plans of earlier releases have theirs in `doubts`."""
+    plan = context.plan
+    given_up = plan.leave_behind.get("objects", ())
+    staying = ((reason, name) for name, reason in plan.not_copied.items() if name not in given_up and not _is_on_talos(name, context))
+    yield from (f"Left behind, because {reason}: {listed(names, len(names))}" for reason, names in grouped(staying).items())
+    yield from (doubt.removesuffix(".") for doubt in plan.doubts if doubt.startswith("Left behind, so on Talos"))
+
+
+def _is_on_talos(name: str, context: Context) -> bool:
+    kind, _, rest = name.partition("/")
+    namespace, _, last = rest.rpartition("/")
+    manifests = readable(context, "target", kind) if context.has_target else None
+    return ObjectKey(kind, namespace, last) in map(ObjectKey.of, manifests or ())

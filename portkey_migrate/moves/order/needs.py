@@ -22,7 +22,7 @@ from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.data.databases.servers import read_databases
 from portkey_migrate.data.discovery import Mount, list_mounts, pod_specs
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import CLAIM, Object, labels_of
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.nodes.architectures import Builds, lacking_images
 from portkey_migrate.inspection.nodes.devices import has_portable_device
 from portkey_migrate.inspection.nodes.k3s_servers import is_server, own_taints
@@ -93,10 +93,10 @@ class Needs:
     @cached_property
     def k3s_nodes(self) -> Mapping[str, Object]:
         """As they are after the assumed changes."""
-        return {node["metadata"]["name"]: self._changed(node) for node in self.assignment.index.list("source", "Node")}
+        return {ObjectMeta(node).name: self._changed(node) for node in self.assignment.index.list("source", "Node")}
 
     def _changed(self, node: Object) -> Object:
-        name = node["metadata"]["name"]
+        name = ObjectMeta(node).name
         spec = dict(node.get("spec") or {})
         offers = dict(value_at(node, "status.allocatable") or {})
         if Change(Remedy.REMOVE_TAINTS, name) in self.assumed:
@@ -139,7 +139,7 @@ class Needs:
     @cached_property
     def _talos_nodes(self) -> Mapping[str, Object]:
         planned = {name: self._as_talos(node) for name, node in self.plan.nodes.items()}
-        return planned | {place.node["metadata"]["name"]: place.node for place in self.joined}
+        return planned | {ObjectMeta(place.node).name: place.node for place in self.joined}
 
     def _as_talos(self, machine: Node) -> Object:
         """A converted machine keeps its labels, taints and devices."""
@@ -160,10 +160,10 @@ class Needs:
     @cached_property
     def talos(self) -> Mapping[str, Resources]:
         """The same for each machine that Talos has or gets, as a worker. ServiceLB ends with K3s."""
-        free = {place.node["metadata"]["name"]: place.free for place in self.joined}
+        free = {ObjectMeta(place.node).name: place.free for place in self.joined}
         for name, node in self._talos_nodes.items():
             like = name if name in self.k3s_nodes else next(iter(self.k3s_nodes), "")
-            fixed = (pod for pod in self._fixed_on(like) if not pod["metadata"]["name"].startswith("svclb-"))
+            fixed = (pod for pod in self._fixed_on(like) if not ObjectMeta(pod).name.startswith("svclb-"))
             free.setdefault(name, without(Place.of(node, fixed).free, _SYSTEM))
             if disk := quantity(value_at(node, "status.capacity.ephemeral-storage")):
                 free[name] = {**free[name], DISK: room_on(disk)}
@@ -258,7 +258,7 @@ class Needs:
         if app.name in self.moved:
             return AppNeeds((), (), data)
         needs = AppNeeds([*self._on_k3s(self.assignment.apps[app.name].workloads)], [*self._on_talos(app, copied, data)], data)
-        if app.name in self.prepared or self.plan.all_at_once is not None:
+        if app.name in self.prepared or self.plan.moves_at_once:
             return needs
         try:
             workloads = read_workloads(app, self.assignment)
@@ -284,7 +284,7 @@ class Needs:
                 requests = {**(requests_of(pod) if pods else {}), DISK: sum(sizes.pop(name, 0.0) for name in mounted)}
                 with_disks = (machine for found in on_disks if found.name in mounted for machine in found.machines)
                 machines = _allowed(pod, self._talos_nodes.items())
-                if gets_disks := [{name} for old in with_disks if (name := old if self.plan.all_at_once else self.plan.node_names.get(old))]:
+                if gets_disks := [{name} for old in with_disks if (name := old if self.plan.moves_at_once else self.plan.node_names.get(old))]:
                     placed = Pod(workload, requests, machines.intersection(*gets_disks))
                 elif app.usb or (app.while_stopped and has_portable_device(pod["spec"], self.assignment.index.entries(workload.namespace))):
                     # A person brings its device to a machine, which gets the labels with it, but not another name.
@@ -332,4 +332,4 @@ def _common(requests: Resources) -> Resources:
 
 def _avoids_its_like(pod: Object) -> bool:
     terms = value_at(pod, "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution") or ()
-    return any(term.get("topologyKey") == HOSTNAME and selects_labels(term.get("labelSelector"), labels_of(pod)) for term in terms)
+    return any(term.get("topologyKey") == HOSTNAME and selects_labels(term.get("labelSelector"), ObjectMeta(pod).labels) for term in terms)

@@ -19,7 +19,7 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.soaks import SoakClock
 from portkey_migrate.core.text import duration, listed
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.architectures import LOSS, read_builds
 from portkey_migrate.inspection.nodes.on_talos import label_that_stands_for
@@ -58,12 +58,12 @@ def read_needs(context: Context) -> Needs:
     reached = context.migration.reached
     prepared, moved = ([app for app in plan.apps if reached(f"app/{app}", state)] for state in ("prepared", "started"))
     needs = Needs(read_assignment(context), plan, places_of(context, "target") if context.has_target else (), prepared, moved)
-    if plan.k3s_machines and plan.all_at_once is None and any(app.copies for app in plan.apps.values()):
+    if plan.k3s_machines and not plan.moves_at_once and any(app.copies for app in plan.apps.values()):
         with suppress(Unreachable, Usage):
             sizes = volume_sizes(context, plan).items()
             needs.sizes = {volume.folder or f"{volume.namespace}/{volume.claim}": size for volume, size in sizes if size is not None}
             needs.disks = disk_sizes(context, plan)
-    if plan.all_at_once is None:
+    if not plan.moves_at_once:
         needs.longhorn = read_storage(context, needs.disks)
     if plan.knows(LOSS):
         apps = (app for app in plan.apps if app not in moved and not accepts(plan, Finding(f"app/{app}", LOSS)))
@@ -121,7 +121,7 @@ def _join_without_bootstrap(context: Context) -> CheckResult | None:
 def _label_on_talos(context: Context, obstacle: NamedMachineError) -> list[Fix]:
     """The machine of Talos gets the label only there. With it on K3s too, a Pod could start where its folder is empty."""
     key = label_that_stands_for(obstacle.on_k3s)
-    if any(key in labels_of(node) and node["metadata"]["name"] != obstacle.on_k3s for node in talos_nodes(context)):
+    if any(key in ObjectMeta(node).labels and ObjectMeta(node).name != obstacle.on_k3s for node in talos_nodes(context)):
         return []
     return label_node(context, {"metadata": {"name": obstacle.on_talos}}, {key: "true"})
 
@@ -176,7 +176,7 @@ class _Walk:
             findings = [*chain.from_iterable(self._unaccepted_waits(obstacle.machine, group, pod) for group, pod in obstacle.pods)]
         lines = self.remedy(obstacle)
         what = f"the plan stops at {item.subject} ({item.where}): {obstacle.what}"
-        offers_evening = self._plan.all_at_once is None and not replicating_apps(self.needs.assignment)
+        offers_evening = not self._plan.moves_at_once and not replicating_apps(self.needs.assignment)
         ways_out = obstacle.ways_out(without=[] if offers_evening else [AT_ONCE])
         return judged(self._plan, findings, block(what, lines or ways_out, cluster="both"))
 
@@ -188,7 +188,7 @@ class _Walk:
         """The apps of a row all have the Pods of their copies before one moves, and all move before one is committed."""
         apps = [item for item in row if item.subject.startswith("app/") and item.subject[4:] in self.needs.apps]
         early = [item for item in apps if self.needs.apps[item.subject[4:]].copies and len(apps) > 1]
-        rounds = (("prepared", early), ("started", apps), ("prepared", apps if self._plan.all_at_once is None else []), ("committed", apps))
+        rounds = (("prepared", early), ("started", apps), ("prepared", [] if self._plan.moves_at_once else apps), ("committed", apps))
         steps = [replace(item, to=state) for state, items in rounds for item in items if _includes(item, state)]
         return [*(item for item in row if not item.subject.startswith("app/")), *steps]
 
@@ -211,7 +211,7 @@ class _Walk:
             room.join(machine, is_control_plane=is_control_plane)
             if not self._control_planes and not self.needs.joined:
                 raise ObstacleError(f"{machine} becomes a worker, and Talos has no control plane yet", REPLAN)
-        if self._plan.all_at_once is None and node.new is None and state != "k3s":
+        if not self._plan.moves_at_once and node.new is None and state != "k3s":
             is_unused = k3s_is_unused(self._plan, self.needs.assignment, self._reached)
             room.leave(machine, lambda group, pod: is_unused or not self._unaccepted_waits(machine, group, pod))
 

@@ -27,7 +27,7 @@ class Obstacle(NamedTuple):
 def possible_changes(needs: Needs) -> Iterator[Change]:
     """Those that would alter something in this home."""
     yield from (Change(Remedy.REMOVE_TAINTS, machine) for machine, taints in needs.taints.items() if taints)
-    if needs.plan.all_at_once is not None:
+    if needs.plan.moves_at_once:
         return
     yield from (Change(Remedy.UNCORDON, machine) for machine in sorted(needs.unusable - needs.not_ready))
     yield from (Change(Remedy.SELECT_A_LABEL, app) for app in needs.apps if needs.nodes_named_by(app) and not needs.can_rename(app))

@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.names import JOURNAL_SECRET, MADE_BY, STAND_IN
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.deployers import Deployers
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, labels_of, unmarked
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, ObjectMeta, unmarked
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.object_rules import rule_of
@@ -40,7 +40,7 @@ class Contents:
 
     def __init__(self, cluster: ClusterObjects, engine: GitOps, ahead: Collection[ObjectKey] = ()) -> None:
         self.cluster, self._engine = cluster, engine
-        self._copied = {key for key, manifest in cluster.items() if MADE_BY in annotations_of(manifest)}
+        self._copied = {key for key, manifest in cluster.items() if MADE_BY in ObjectMeta(manifest).annotations}
         self._index = ObjectIndex(ClusterObjects(map(unmarked, cluster.values()), cluster.kinds, cluster.unread))
         self._deployers = Deployers(self._index)
         self._not_in_git = engine.not_in_git(cluster)
@@ -56,8 +56,10 @@ class Contents:
         """Each with the labels for Pod Security, policies and Gateways. `profiles`: what the plan has set, which Flux can have removed."""
         for key in (key for key in self._lasting if key.kind == "Namespace"):
             manifest, planned = self.cluster[key], {ENFORCE: profiles[key.name]} if key.name in profiles else {}
-            labels = planned | {label: value for label, value in labels_of(manifest).items() if not label.startswith(_OWN_LABELS)}
-            notes = {name: value for name, value in annotations_of(manifest).items() if name.startswith(("volsync.backube/", "meta.helm.sh/"))}
+            labels = planned | {label: value for label, value in ObjectMeta(manifest).labels.items() if not label.startswith(_OWN_LABELS)}
+            notes = {
+                name: value for name, value in ObjectMeta(manifest).annotations.items() if name.startswith(("volsync.backube/", "meta.helm.sh/"))
+            }
             metadata = {"name": key.name, "labels": labels, "annotations": notes}
             yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {field: value for field, value in metadata.items() if value}}
 
@@ -111,7 +113,7 @@ class Contents:
     def _is_saved(self, key: ObjectKey) -> bool:
         """Of most kinds only the copies from K3s count, because controllers make many more objects that nothing marks as theirs."""
         if key.kind == "Secret":
-            return "kubernetes.io/service-account.name" not in annotations_of(self.cluster[key])
+            return "kubernetes.io/service-account.name" not in ObjectMeta(self.cluster[key]).annotations
         if key in self._not_in_git:
             return True
         is_setting = rule_of(key.kind).is_copied and key not in self._index.workloads and not value_at(self.cluster[key], STAND_IN_FIELD)

@@ -40,6 +40,7 @@ from portkey_migrate.moves.recipes.stop_and_start import (
     start_source,
     try_dumps,
 )
+from portkey_migrate.moves.state_machines.node import STOPPED
 from portkey_migrate.traffic.addresses import steps as addresses
 from portkey_migrate.traffic.name_servers import ask_name_server
 from portkey_migrate.traffic.relays.policies import EXPORT_POLICY, admit_exports
@@ -52,30 +53,11 @@ def _begin(task: Task, inventory: None) -> Recipe:
     question = (  # `downtime-is-within-limit` adds for how long
         "All apps stop now, and are not available until Talos runs. To go back: `migrate rollback all`, as long as each machine has its K3s disk."
     )
-    # What would stop the first machine is found while all apps still run.
-    before = (
-        "addresses-have-one-owner",
-        "exports-are-elsewhere",
-        "talosctl-has-the-machines-version",
-        "talos-configuration-is-valid",
-        "installer-image-exists",
-        "etcd-snapshot-is-fresh",
-        "k3s-service-can-be-controlled",
-        "vm-can-be-changed",
-        "machine-firmware-fits",
-    )
-    machines = (
-        "talos-secrets-fit",
-        "disk-for-talos-is-certain",
-        "network-fits-talos",
-        "talos-gets-the-options",
-        "talos-gets-the-registries",
-        "talos-disks-have-room",
-        "machine-reaches-what-talos-needs",
-    )
     return {
         "done": [
-            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod", *before, *machines)),
+            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod", "exports-are-elsewhere")),
+            *(Check(id_, for_each_node=True) for id_ in STOPPED.checks_before("detached")),  # while all apps still run
+            *map(Check, ("talos-gets-the-options", "talos-gets-the-registries", "talos-disks-have-room")),
             *map(Check, ("talos-kernel-suffices", "copies-are-valid", "pods-pass-pod-security", "images-outlive-k3s")),
             *downloads(task),
             Check("addresses-are-kept"),

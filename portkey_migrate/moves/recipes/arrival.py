@@ -16,7 +16,6 @@ from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, is_off
 from portkey_migrate.core.items import Check, Confirm, Item, undo
 from portkey_migrate.core.model import AppInventory, Member, Side
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.workloads.images import pins_images
 
@@ -145,4 +144,4 @@ def _synced_with_tags(inventory: AppInventory) -> list[Member]:
 
 def say_where_names_lead(inventory: AppInventory) -> list[Item]:
     """After a move or a rollback, when users are served again. A route of an earlier release serves only through K3s."""
-    return [Check("names-lead-to-the-app")] if inventory.hosts and (inventory.has_relays or inventory.strategy != ROLLING) else []
+    return [Check("names-lead-to-the-app")] if inventory.hosts and (inventory.has_relays or not inventory.moves_alone) else []

@@ -47,7 +47,8 @@ def _data(item: Item) -> dict[str, Any]:
                 "only_if": list(item.only_if),
             }
         case Check():
-            return {"do": "check", "id": item.check, "within": item.timeout, **({"follows": item.follows} if item.follows else {})}
+            options = {"follows": item.follows, "for_each_node": item.for_each_node}
+            return {"do": "check", "id": item.check, "within": item.timeout, **{name: value for name, value in options.items() if value}}
         case Confirm():
             return {"do": "confirm", "question": item.question, "typed": item.typed}
         case Question():

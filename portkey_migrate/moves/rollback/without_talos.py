@@ -133,7 +133,7 @@ class SilentTarget:
 
 def target_has_ended(context: Context) -> bool:
     """Only a cluster that `migrate` has created can be known to have ended. A move of everything at once undoes nothing on Talos anyway."""
-    return context.plan.all_at_once is None and "target" not in context.identity and talos_steps.has_lost_all_machines(context)
+    return not context.plan.moves_at_once and "target" not in context.identity and talos_steps.has_lost_all_machines(context)
 
 
 def ends_with_target(row: Row, context: Context) -> bool:

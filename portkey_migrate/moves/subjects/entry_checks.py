@@ -58,7 +58,7 @@ def run_check(
     context: Context, subject: str, check: checks.CheckDefinition, now: datetime, say: EventHandler, *, timed_out: set[str] | None = None
 ) -> CheckRecord:
     """Runs one check and reports its result."""
-    result = check.weigh(counting_on_tasks(context, check.id, _result_of(context, check, set() if timed_out is None else timed_out)))
+    result = check.weigh(counting_on_tasks(context, check.settled_by_tasks, _result_of(context, check, set() if timed_out is None else timed_out)))
     uid = context.identity.get(check.reads[0] if check.reads else "", ("", ""))[0]
     event: events.Result = {"event": "check", "subject": subject, "name": check.id, "verdict": result.verdict, "why": result.message, "took": 0.0}
     say({**event, "guard": True, "loss": True} if LOSS in result.values else {**event, "guard": True})

@@ -14,7 +14,7 @@ from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import NoMethod, UnknownName, Usage
-from portkey_migrate.core.migration import Migration, PlannedCall
+from portkey_migrate.core.migration import Ahead, Migration, PlannedCall
 from portkey_migrate.core.model import App, Entry, Inventory, Node, Plan, Ref, Task, aliases
 from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.results import CheckResult
@@ -53,7 +53,7 @@ class Subjects:
     connect: Callable[[], tuple[Mapping[str, System], Mapping[str, tuple[str, str]]]]
     ports: Ports
     new_context: Callable[..., Context] = Context  # a command that changes nothing can use `core/cluster/shared_context.py`
-    stranded_apps: Callable[[Subjects], Mapping[str, str]] = field(kw_only=True)  # of `blockers.py`, which asks this class
+    look_ahead: Callable[[Subjects], Ahead] = field(kw_only=True)  # `LookAhead`, which asks this class
     before_change: Callable[[str], None] = lambda _: None  # gets the name of the system; raises `Locked` if the Lease is lost
     _observations: dict[str, dict[str, Any]] = field(default_factory=dict)  # by subject: what this command has seen of its nodes
 
@@ -151,8 +151,11 @@ class Subjects:
             has_disks = any(app.keeps_disks for app in self.plan.apps.values())  # the machines are connected only on first use
             return {name: systems[name] for name in (*systems, *(["hosts"] if has_disks else [])) if name != "target"}, identity
 
-        shares = self.new_context if self.new_context is not Context else SharedReads(all_namespaces=True)
-        return replace(self, connect=cache(connect), new_context=shares)
+        return replace(self.sharing_reads(), connect=cache(connect))
+
+    def sharing_reads(self) -> Subjects:
+        """The same subjects, with contexts that share one reading."""
+        return self if self.new_context is not Context else replace(self, new_context=SharedReads(all_namespaces=True))
 
     def _recorded(self, subject: Subject) -> Mapping[str, Any]:
         return next((transition.found for transition in reversed(self.journal.transitions(subject.id)) if transition.found), {})
@@ -300,7 +303,13 @@ class _RecordedMigration(Migration):
 
     def __init__(self, subjects: Subjects) -> None:
         self._subjects = subjects
-        self._source = cache(subjects.of_source)  # K3s is read at the first question, so a later context reads it anew
+        self.read_again()
+
+    def read_again(self) -> None:
+        """The systems are read at the first question, so a later context reads them anew."""
+        shared = cache(self._subjects.sharing_reads)
+        self._source = cache(lambda: shared().of_source())
+        self._ahead = cache(lambda: self._subjects.look_ahead(shared()))
 
     def reached(self, subject: str, state: str) -> bool:
         return self._subjects.reached(subject, state)
@@ -327,8 +336,8 @@ class _RecordedMigration(Migration):
     def sent_rows(self, kind: str = "") -> Sequence[Row]:
         return self._subjects.journal.sent_rows(kind)
 
-    def stranded(self) -> Mapping[str, str]:
-        return self._subjects.stranded_apps(self._source())
+    def ahead(self) -> Ahead:
+        return self._ahead()
 
     def unassigned(self) -> Sequence[str]:
         return unassigned_objects(self._source().phase_context("K3s"))

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Side, value_at
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.moves.trial.isolation import DNS_PORT
 
-Manifest = Mapping[str, Any]
 _THIS_POD = ("127.0.0.1", "::1")
 
 
@@ -35,25 +34,25 @@ def calls_outside(context: Context, trial: str, calls: Sequence[str], known: Map
     return [*dict.fromkeys(names)]
 
 
-def _has_own_address(pod: Manifest) -> bool:
+def _has_own_address(pod: Object) -> bool:
     """A Pod that has ended still shows an address, which another one can have by now."""
     return not pod["spec"].get("hostNetwork") and value_at(pod, "status.phase") not in ("Succeeded", "Failed")
 
 
-def _name_of_port(pod: Manifest, port: int, services: Sequence[Manifest]) -> str:
+def _name_of_port(pod: Object, port: int, services: Sequence[Object]) -> str:
     """Cilium replaces the address of a Service with that of a Pod before the probe sees it. No app calls the Services of `migrate`."""
     leading_there = [service for service in services if _selects(service, pod) and port in target_ports(service["spec"], pod["spec"])]
     leading_there.sort(key=lambda service: service["metadata"]["name"].startswith("pm-"))
     return _name("Service", leading_there[0]) if leading_there else f"port {port} of {_name('Pod', pod)}"
 
 
-def _selects(service: Manifest, pod: Manifest) -> bool:
+def _selects(service: Object, pod: Object) -> bool:
     selector = service["spec"].get("selector")
     labels = pod["metadata"].get("labels") or {}
     return bool(selector) and service["metadata"]["namespace"] == pod["metadata"]["namespace"] and selector.items() <= labels.items()
 
 
-def target_ports(service: Manifest, pod: Manifest) -> Iterator[int]:
+def target_ports(service: Object, pod: Object) -> Iterator[int]:
     """The ports of a Pod to which a Service leads. Both arguments are specs."""
     for port in service.get("ports") or ():
         target = port.get("targetPort", port["port"])
@@ -63,11 +62,11 @@ def target_ports(service: Manifest, pod: Manifest) -> Iterator[int]:
             yield from (declared["containerPort"] for declared in declared_ports(pod) if declared.get("name") == target)
 
 
-def declared_ports(pod: Manifest) -> Iterator[Manifest]:
+def declared_ports(pod: Object) -> Iterator[Object]:
     """The ports that the containers in the spec of a Pod list."""
     for container in pod["containers"]:
         yield from container.get("ports") or ()
 
 
-def _name(kind: str, found: Manifest) -> str:
+def _name(kind: str, found: Object) -> str:
     return f"{kind} {found['metadata']['namespace']}/{found['metadata']['name']}"

@@ -206,7 +206,7 @@ class Rollback(_Back):
         if not kinds.by_name(self.subject.kind).changes_machines:
             return self.subjects.switchover_attempted(self.subject) and not self.method.outage_task
         plan = self.subjects.plan
-        return all(self.subjects.reached(f"node/{name}", "joined") for name in (plan.nodes if plan.all_at_once else [self.subject.name]))
+        return all(self.subjects.reached(f"node/{name}", "joined") for name in (plan.nodes if plan.moves_at_once else [self.subject.name]))
 
     def _require_check(self, id_: str, to: str = "") -> None:
         """Refuses a rollback if this check of it does not pass. `to`: the state that the command has to name."""

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.model import AppInventory
-from portkey_migrate.core.model.tasks import REFRESH_TASK, ROLLING
+from portkey_migrate.core.model.tasks import REFRESH_TASK
 from portkey_migrate.core.text import listed
 from portkey_migrate.moves.checks.permissions import APPLY_ROLES, FOR_REFRESH, not_granted
 from portkey_migrate.moves.comparison import Record
@@ -28,7 +28,7 @@ def find_outdated(subjects: Subjects) -> list[Outdated]:
     apps = [(app, inventory) for app in begun if isinstance(inventory := subjects.inventory(app), AppInventory) and inventory.has_relays]
     for app, _ in apps:
         refuse_incomplete_rollback(subjects, app)
-    is_rolling = any(inventory.strategy == ROLLING for _, inventory in apps)
+    is_rolling = any(inventory.moves_alone for _, inventory in apps)
     if not is_rolling or (context := subjects.phase_context(REFRESH_TASK)).sides != SIDES or not context.exists(MakeEntrance("target").ref(context)):
         return []
     found: list[Outdated] = []

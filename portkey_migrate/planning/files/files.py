@@ -23,6 +23,7 @@ from portkey_migrate.inspection.assignment.objects import CLAIM
 from portkey_migrate.inspection.network.routes import ANY_HOST
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS
 from portkey_migrate.inspection.nodes.placement import quantity
+from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.machines.talos.disks import disk_for, image_bytes
 from portkey_migrate.planning.files import relocations
 from portkey_migrate.planning.files.connection_wait import connection_wait_lines
@@ -34,7 +35,7 @@ from portkey_migrate.planning.home import Home, describe, left_out
 from portkey_migrate.planning.k3s.apps import FoundApp
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.planning.k3s.networks import networks_of
-from portkey_migrate.planning.k3s.products import LONGHORN, unusual_names
+from portkey_migrate.planning.k3s.products import unusual_names
 from portkey_migrate.planning.order.order import SOAK
 from portkey_migrate.planning.order.order_patches import order_files
 from portkey_migrate.planning.platform import cilium, gitops, ingress, installs, talos_pools

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.inspection.assignment.objects import annotations_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.planning.home import Home
 from portkey_migrate.traffic.home_dns import dns_servers
 
@@ -47,7 +47,7 @@ def _login_servers(name: str, home: Home) -> Iterator[str]:
     app = assignment.apps[name]
     for key in (*app.owned, *app.shared):
         manifest = assignment.objects[key]
-        url = value_at(manifest, "spec.forwardAuth.address") or annotations_of(manifest).get("nginx.ingress.kubernetes.io/auth-url")
+        url = value_at(manifest, "spec.forwardAuth.address") or ObjectMeta(manifest).annotations.get("nginx.ingress.kubernetes.io/auth-url")
         if not (found := _HOST.match(url or "")):
             continue
         service = ObjectKey("Service", found["namespace"] or key.namespace, found["service"])

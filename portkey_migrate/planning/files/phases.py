@@ -7,8 +7,8 @@ from itertools import groupby
 from typing import NamedTuple
 
 from portkey_migrate.core.model import EXPORTED
+from portkey_migrate.core.model.known_products import PRODUCTS
 from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, TALOS_RUNS
-from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.text import listed
 from portkey_migrate.planning.files import first_apps, relocations, retirement
 from portkey_migrate.planning.files.commits import needed_commits
@@ -164,7 +164,8 @@ def _network(home: Home, first: str) -> Iterator[Row]:
     yield Item({"task": "bootstrap-etcd"}, f"once, on {first}")
     yield from installs.tasks_before_cilium(home)
     cilium = [
-        "helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io", "--version", VERSIONS["cilium"].proposed,
+        "helm", "upgrade", "--install", "cilium", "cilium", "--repo", PRODUCTS["cilium"].repository,
+        "--version", PRODUCTS["cilium"].versions.proposed,
         "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
     ]  # fmt: skip
     why = "nodes become ready only with a network"

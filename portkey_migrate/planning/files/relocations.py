@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from portkey_migrate.core.cluster.names import LOCAL_PATH
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.relocation import Destination
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import decide, entry
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.local_data import LocalData
-from portkey_migrate.planning.k3s.products import LOCAL_PATH
 from portkey_migrate.planning.platform.installs import Item
 
 _LONGEST_NAME = 63

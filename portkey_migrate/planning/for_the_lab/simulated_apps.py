@@ -20,7 +20,7 @@ from portkey_migrate.core.model.ways import COPY, REBIND, REMOUNT
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.data.discovery import Mount, volume_of
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.inspection.assignment.objects import CLAIM, annotations_of, labels_of
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta
 from portkey_migrate.inspection.network.routes import ANY_HOST, entry_points_of, rules_of, tls_of
 from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.inspection.storage.nfs import share_of
@@ -102,14 +102,14 @@ class SimulatedObjects:
         """The class of a claim in the lab; "" for a share that was made by hand. Whatever is copied is on the disk of a node."""
         mount = self._mounts[f"{claim.namespace}/{claim.name}"]
         if mount.way == REMOUNT:
-            return NFS_CLASS if mount.storage == NFS and _PROVISIONED in annotations_of(volume_of(self._assignment, claim)) else ""
+            return NFS_CLASS if mount.storage == NFS and _PROVISIONED in ObjectMeta(volume_of(self._assignment, claim)).annotations else ""
         return CEPH_CLASS if mount.way == REBIND else LOCAL_CLASS
 
     def manifest(self, key: ObjectKey, app: str) -> Manifest:
         """An object of a kind that the lab has."""
         real = self._assignment.objects[key]
-        labels = {label: value for label, value in labels_of(real).items() if not label.startswith(_OF_DEPLOYERS)}
-        annotations = {name: hide(value) for name, value in annotations_of(real).items() if name in _ANNOTATIONS}
+        labels = {label: value for label, value in ObjectMeta(real).labels.items() if not label.startswith(_OF_DEPLOYERS)}
+        annotations = {name: hide(value) for name, value in ObjectMeta(real).annotations.items() if name in _ANNOTATIONS}
         metadata: Manifest = {"name": key.name, "namespace": key.namespace, "labels": labels}
         metadata |= {"annotations": annotations} if annotations else {}
         out: Manifest = {"apiVersion": real["apiVersion"], "kind": key.kind, "metadata": metadata}
@@ -122,7 +122,7 @@ class SimulatedObjects:
             out["spec"] |= {} if self.class_of(key) else {"volumeName": _volume_name(key)}
         elif key.kind == "Ingress":
             out["spec"]["ingressClassName"] = self._ingress.removeprefix("ingress-")
-            named = [name.strip() for name in annotations_of(real).get(_MIDDLEWARES, "").split(",")]
+            named = [name.strip() for name in ObjectMeta(real).annotations.get(_MIDDLEWARES, "").split(",")]
             own = {f"{key.namespace}-{name}@kubernetescrd" for name in self._middlewares(key)}
             if kept := [name for name in named if name in own]:
                 metadata["annotations"] = {**annotations, _MIDDLEWARES: ",".join(kept)}
@@ -183,7 +183,7 @@ class SimulatedObjects:
         used = {number for port in offered if isinstance(number := port.get("targetPort", port["port"]), int)}
         first["ports"] = [*first.get("ports", ()), *({"containerPort": number} for number in sorted(used - declared))]
         for claims in workload["spec"].get("volumeClaimTemplates", ()):
-            prefix = f"{claims['metadata']['name']}-{key.name}-"
+            prefix = f"{ObjectMeta(claims).name}-{key.name}-"
             for claim in sorted(companion for companion in companions if companion.kind == CLAIM and companion.name.startswith(prefix))[:1]:
                 self._complete_claim(claim, claims["spec"])
 
@@ -284,7 +284,7 @@ class SimulatedUse:
     def _keys(self, app: AssignedApp) -> list[ObjectKey]:
         """The lab writes the Secrets of a Helm release itself."""
         keys = (*app.owned, *app.shared, *(key for key in app.created if key.kind in _NEEDED))
-        return [key for key in keys if key.kind not in _NOT_TAKEN and labels_of(self._assignment.objects[key]).get("owner") != "helm"]
+        return [key for key in keys if key.kind not in _NOT_TAKEN and ObjectMeta(self._assignment.objects[key]).labels.get("owner") != "helm"]
 
     def _manifests(self, keys: Sequence[ObjectKey], app: AssignedApp) -> list[Manifest]:
         objects = self._assignment.objects

@@ -12,15 +12,16 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-from portkey_migrate.core.cluster.names import ARGOCD, CEPH_RBD, FLUX
+from portkey_migrate.core.cluster.names import ARGOCD, CEPH_RBD, FLUX, LOCAL_PATH
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.yaml_writer import entry, value
 from portkey_migrate.inspection.nodes.placement import quantity
+from portkey_migrate.inspection.storage.ways import NFS
 from portkey_migrate.planning.files.phases import phases
 from portkey_migrate.planning.for_the_lab.simulated_apps import CEPH_CLASS, LOCAL_CLASS, NFS_CLASS, SimulatedUse
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
-from portkey_migrate.planning.k3s.products import LOCAL_PATH, NFS, component_of
+from portkey_migrate.planning.k3s.products import component_of
 
 _SEED_THE_PLATFORM = ("seed-global-secrets", "seed-ceph-access", "copy-traefik-certificates", "services-are-in-their-networks")
 _INGRESSES = ("traefik", "ingress-nginx")

@@ -14,12 +14,12 @@ from portkey_migrate.data.backup_tools.coverage import Coverage
 from portkey_migrate.data.backup_tools.tools import coverage_by_claim
 from portkey_migrate.data.discovery import Mount, pod_specs, volume_of
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, labels_of
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
 from portkey_migrate.inspection.assignment.selection import Selecting, selectors_by_name
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.network.routes import Backend, rules_of
 from portkey_migrate.inspection.nodes.devices import has_portable_device
-from portkey_migrate.traffic.addresses.pools import Manifest, can_move, external_ips
+from portkey_migrate.traffic.addresses.pools import can_move, external_ips
 
 _Backups = Mapping[str, Sequence[Coverage]]  # by claim
 
@@ -102,7 +102,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
     )
 
 
-def _addresses(service: Manifest) -> list[str]:
+def _addresses(service: Object) -> list[str]:
     return [*published_addresses(service), *external_ips(service)]
 
 
@@ -149,4 +149,4 @@ def _nodes(app: AssignedApp, assignment: Assignment) -> tuple[str, ...]:
     common = ("kubernetes.io/os", "kubernetes.io/arch")
     wanted = {label: value for selector in selectors for label, value in selector.items() if not label.startswith(common)}
     nodes = assignment.index.of_kind("Node") if wanted else ()
-    return tuple(node.name for node in nodes if wanted.items() <= labels_of(assignment.objects[node]).items())
+    return tuple(node.name for node in nodes if wanted.items() <= ObjectMeta(assignment.objects[node]).labels.items())

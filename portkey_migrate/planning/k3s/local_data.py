@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.workloads import claims_of_pods, pod_spec
@@ -21,15 +21,13 @@ from portkey_migrate.data.relocation.obstacles import (
     why_volume_stays,
 )
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import CLAIM
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS, Data, MachineData, data_folders
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.placement import device_of, quantity
 from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.inspection.storage.ways import local_path
 from portkey_migrate.planning.k3s.machines import Machine
-
-Object = Mapping[str, Any]
 
 _DNS_PORT = 53
 

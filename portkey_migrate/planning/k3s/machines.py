@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.boards import BOARDS, Board, board_of, needs_overlay
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import is_server
 from portkey_migrate.planning.k3s.apps import FoundApp
 from portkey_migrate.planning.k3s.machine_facts import MachineFacts
@@ -110,7 +110,7 @@ class Machine(NamedTuple):
 
 
 def machine_of(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[str, Mapping[str, Any]], facts: Mapping[str, MachineFacts]) -> Machine:
-    name = str(node["metadata"]["name"])
+    name = ObjectMeta(node).name
     vm = vms.get(name, {})
     config = vm.get("config") or {}
     devices = [key for key in value_at(node, "status.allocatable") or {} if not key.startswith(_COMMON)]
@@ -121,7 +121,7 @@ def machine_of(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[s
         name=name,
         address=next(addresses, ""),
         server=is_server(node),
-        etcd="node-role.kubernetes.io/etcd" in labels_of(node),
+        etcd="node-role.kubernetes.io/etcd" in ObjectMeta(node).labels,
         devices=tuple(devices),
         vm=int(vm.get("id", 0)),
         host=str(vm.get("host", "")),

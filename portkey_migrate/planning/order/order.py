@@ -14,12 +14,12 @@ from portkey_migrate.core.model import App, Cluster, Node, Plan
 from portkey_migrate.core.model.plan import AllAtOnce
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.architectures import Builds
 from portkey_migrate.inspection.nodes.k3s_servers import is_server
 from portkey_migrate.inspection.nodes.on_talos import label_that_stands_for
 from portkey_migrate.inspection.nodes.placement import quantity
-from portkey_migrate.inspection.workloads.essential_programs import is_essential
+from portkey_migrate.inspection.workloads.known_programs import is_essential
 from portkey_migrate.moves.order.max_pods import MOST_PODS
 from portkey_migrate.moves.order.needs import Needs
 from portkey_migrate.moves.order.obstacles import Remedy
@@ -63,7 +63,7 @@ def search_for(
         app.name: App(app.name, methods[app.name], (), 0, SOAK, installed=app.installed, while_stopped={"talos": ""} if app.carries_device else {})
         for app in apps
     }
-    servers = {node["metadata"]["name"] for node in assignment.index.list("source", "Node") if is_server(node)}
+    servers = {ObjectMeta(node).name for node in assignment.index.list("source", "Node") if is_server(node)}
     nodes = {name: Node(name, vm, "controlplane" if name in servers else "worker") for name, vm in machines.items()}
     needs = Needs(assignment, Plan("", "UTC", Cluster("k3s"), Cluster("talos"), nodes, entries, {}, (), {}, "", ""), builds=builds or {})
     gigabytes = {name: sum(pod.requests["memory"] for pod in app.on_k3s) // GIB for name, app in needs.apps.items()}
@@ -123,7 +123,7 @@ def _has_fewer_stops(order: Order, other: Order) -> bool:
 
 def _nodes_selected_by_label(needs: Needs) -> set[str]:
     """The nodes that have the label with which another machine can stand for them, or that will get it."""
-    nodes = {name for name, node in needs.k3s_nodes.items() if label_that_stands_for(name) in labels_of(node)}
+    nodes = {name for name, node in needs.k3s_nodes.items() if label_that_stands_for(name) in ObjectMeta(node).labels}
     return nodes.union(*(needs.nodes_named_by(change.name) for change in needs.assumed if change.remedy is Remedy.SELECT_A_LABEL))
 
 

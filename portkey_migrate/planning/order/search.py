@@ -281,7 +281,7 @@ def _obstacles(order: Order, needs: Needs) -> Iterator[tuple[str, ObstacleError]
     for wave in order.waves[:-1]:
         for machine in wave.machines:
             try:
-                if needs.plan.all_at_once is None:
+                if not needs.plan.moves_at_once:
                     room.leave(machine, partial(is_among, order.waiting.get(machine, ())))
                 room.require_control_plane(machine)
                 room.join(machine, is_control_plane=machine in order.control_planes)

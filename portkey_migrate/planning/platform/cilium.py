@@ -13,11 +13,11 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import entry
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import GATEWAY, GATEWAY_CLASS, is_served_by_cilium
 from portkey_migrate.inspection.network.routes import GATEWAY_API
 from portkey_migrate.inspection.objects.object_rules import cleaned
-from portkey_migrate.inspection.workloads.essential_programs import VPN
+from portkey_migrate.inspection.workloads.known_programs import VPN
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.networks import cilium_settings
 from portkey_migrate.planning.platform.addresses import kept, serves_at_nodes
@@ -106,7 +106,7 @@ def will_serve(key: ObjectKey, home: Home) -> bool:
 def published_definitions(home: Home) -> dict[str, str]:
     """The address of each definition by its name, if those of K3s do not suffice for the Cilium of the plan."""
     keys = {name: ObjectKey(DEFINITION, "", f"{name}.{GATEWAY_API}") for name in (*_REQUIRED, *_OPTIONAL)}
-    on_k3s = {name: annotations_of(home.assignment.objects[key]) for name, key in keys.items() if key in home.assignment.objects}
+    on_k3s = {name: ObjectMeta(home.assignment.objects[key]).annotations for name, key in keys.items() if key in home.assignment.objects}
     versions = (numbers(on_k3s.get(name, {}).get(f"{GATEWAY_API}/bundle-version", "")) for name in _REQUIRED)
     if not gateways(home) or all(version[:2] >= numbers(GATEWAY_API_VERSION)[:2] for version in versions):
         return {}

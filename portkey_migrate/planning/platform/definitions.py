@@ -9,33 +9,20 @@ from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.core.model import flatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.known_products import products_of_kind
 from portkey_migrate.inspection.network.routes import GATEWAY_API
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.platform import cilium
 from portkey_migrate.planning.platform.releases import Release, deployer_of
 from portkey_migrate.systems.kube.catalog import kind_of
 
-#: The product that serves each API group. Their custom resources act only inside the cluster.
-PRODUCT_OF_GROUP = {
-    "autoscaling.k8s.io": "vpa",
-    "bitnami.com": "sealed-secrets",
-    "cert-manager.io": "cert-manager",
-    "external-secrets.io": "external-secrets",
-    "gateway.envoyproxy.io": "envoy",
-    GATEWAY_API: "envoy",
-    "generators.external-secrets.io": "external-secrets",
-    "keda.sh": "keda",
-    "longhorn.io": "longhorn",
-    "monitoring.coreos.com": "prometheus-operator",
-    "nfd.k8s-sigs.io": "node-feature-discovery",
-    "projectcontour.io": "contour",
-    "snapshot.storage.k8s.io": "snapshot-controller",
-    "traefik.containo.us": "traefik",
-    "traefik.io": "traefik",
-    "trust.cert-manager.io": "cert-manager",
-}
 #: In the path of a value, or in an argument, with which a chart needs the definitions of the Gateway API.
 _GATEWAY_SWITCH = re.compile(r"(?i)gateway-?api|kubernetesGateway")
+
+
+def products_of(name: str) -> set[str]:
+    """The products of an API group or a CRD, as far as its custom resources act only inside the cluster."""
+    return {product.name for product in products_of_kind(name) if not product.resources_act_outside}
 
 
 def of_gateway_api(home: Home, releases: Sequence[Release]) -> list[ObjectKey]:
@@ -58,7 +45,7 @@ def for_releases(home: Home, releases: Sequence[Release], installed: Sequence[Re
         before = [*installed, *releases[:place]]
         kinds = {kind for deployer, kind in used if deployer is not None and deployer == release.deployer}
         if release.folder and release.deployer is None:  # nothing tells which objects of K3s the owner's chart has
-            of_product = (key for key in index.of_kind(DEFINITION) if PRODUCT_OF_GROUP.get(key.name.partition(".")[2]) == release.component.name)
+            of_product = (key for key in index.of_kind(DEFINITION) if release.component.name in products_of(key.name))
             needed.update(_missing(home, of_product, before))
         needed.update(for_kinds(home, kinds, before))
     return needed
@@ -78,7 +65,7 @@ def _missing(home: Home, definitions: Iterable[ObjectKey], installed: Sequence[R
 
 def brings(release: Release, definition: ObjectKey, home: Home) -> bool:
     """A definition from the folder `crds` of a chart, or from other manifests, names no release."""
-    is_of_product = release.has_usual_chart and PRODUCT_OF_GROUP.get(definition.name.partition(".")[2]) == release.component.name
+    is_of_product = release.has_usual_chart and release.component.name in products_of(definition.name)
     return is_of_product or (release.deployer is not None and deployer_of(definition, home) == release.deployer)
 
 

@@ -12,20 +12,22 @@ from portkey_migrate.apps.platform.carried import COPY_PLATFORM_SETTINGS
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS
 from portkey_migrate.apps.secrets.writers import SEALING_KEY
-from portkey_migrate.core.cluster.names import ARGOCD, is_default_class
+from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.workloads import BUILT_IN
 from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.known_products import Product
 from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.plan.commands import with_overrides
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import annotations_of, labels_of, short_kind
+from portkey_migrate.inspection.assignment.objects import ObjectMeta, short_kind
 from portkey_migrate.inspection.assignment.platform_parts import main_image
+from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.inspection.workloads.pod_security import needs_privileged
 from portkey_migrate.planning.home import Home, describe, gives_addresses
-from portkey_migrate.planning.k3s.products import COMPONENTS, LONGHORN, MONITORING, ROOK, STORAGE, Component, component_of, components
+from portkey_migrate.planning.k3s.products import COMPONENTS, MONITORING, ROOK, STORAGE, component_of, components
 from portkey_migrate.planning.platform import cilium, definitions, monitoring, platform_services, rook
 from portkey_migrate.planning.platform.other_components import OtherComponent, other_components
 from portkey_migrate.planning.platform.overrides import overrides_of
@@ -35,7 +37,6 @@ from portkey_migrate.planning.platform.settings import Settings
 from portkey_migrate.systems.kube.helm_values import is_encrypted
 from portkey_migrate.traffic.home_dns import dns_servers
 
-_OF_PRODUCT = {ARGOCD: "argocd", "flux": "flux-system", "local-path": "local-path-provisioner"}
 #: These are installed after all storage.
 _CAN_HAVE_CLAIMS = ("traefik", "ingress-nginx", "argocd", "flux-system", MONITORING.name)
 _LABELLED = r"--for=jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enforce}=privileged"
@@ -55,12 +56,12 @@ class Item(NamedTuple):
     comment: str = ""
 
 
-def wanted(home: Home) -> list[Component]:
+def wanted(home: Home) -> list[Product]:
     """The components that Talos lacks, in the order of their installation."""
     _, target = home.products
     names = set(home.missing)
     if home.target is None:
-        names |= {_OF_PRODUCT.get(product, product) for product in target} | {"metrics-server"}
+        names |= {one.name for one in COMPONENTS if one.name in target or (one.also_named and one.also_named in target)} | {"metrics-server"}
         names |= {one.name for one in COMPONENTS if one.repository and (one.chart or one.name) in home.charts} - {"traefik", "ingress-nginx"}
         names |= {"snapshot-controller", "volsync"} if home.source.all("ReplicationSource") else set()
     else:  # it can have another ingress controller or another storage
@@ -235,7 +236,7 @@ def tasks(home: Home) -> Iterator[Item]:
     yield from _keys(home)
     components_wanted = [*wanted(home), ROOK]
     firsts = {release.component.name: release for release in reversed(found) if release.component in components_wanted}
-    if "cert-manager" in firsts and any(_ISSUED & annotations_of(secret).keys() for secret in home.source.all("Secret")):
+    if "cert-manager" in firsts and any(_ISSUED & ObjectMeta(secret).annotations.keys() for secret in home.source.all("Secret")):
         yield Item({"task": "seed-tls-secrets"}, "before cert-manager, which would request new certificates")
     if "metallb" in firsts:
         yield Item({"task": "addresses-are-free", "ask": ADDRESSES.format(file="talos/addresses.yaml")})
@@ -379,12 +380,12 @@ def _needs_ownership(release: Release, home: Home) -> bool:
 
 def _keys(home: Home) -> Iterator[Item]:
     """The tasks for Secrets in Git that are encrypted, with SOPS or as SealedSecrets."""
-    on_talos = {secret["metadata"]["name"] for secret in home.on_talos.all("Secret")}
-    sealed = [secret["metadata"] for secret in home.source.all("Secret") if SEALING_KEY in labels_of(secret)]
+    on_talos = {ObjectMeta(secret).name for secret in home.on_talos.all("Secret")}
+    sealed = [secret["metadata"] for secret in home.source.all("Secret") if SEALING_KEY in ObjectMeta(secret).labels]
     if sealed or any(value_at(kustomization, "spec.decryption.secretRef") for kustomization in home.source.all("Kustomization")):
         yield Item({"task": GITOPS_KEYS}, "the keys that decrypt the Secrets in Git; it runs again when K3s has a new one")
     controllers = (found for found in home.on_talos.all("Deployment") if component_of(found) == "sealed-secrets")
-    elsewhere = {found["metadata"]["namespace"] for found in controllers} - {key["namespace"] for key in sealed}
+    elsewhere = {ObjectMeta(found).namespace for found in controllers} - {key["namespace"] for key in sealed}
     if elsewhere and any(key["name"] not in on_talos for key in sealed):
         question = f"Have you copied the keys of Sealed Secrets on Talos from {sealed[0]['namespace']} to {min(elsewhere)}, and restarted it?"
         yield Item({"task": "sealed-secrets-has-its-keys", "ask": question}, "it reads only the keys in its own namespace")
@@ -398,7 +399,7 @@ def _gets_default_ceph_classes(home: Home) -> bool:
     """Whether the plan installs Rook, and K3s has the default classes that `storage-carries-a-write` needs."""
     drivers = {str(found.get("provisioner")) for found in home.source.all("StorageClass") if is_default_class(found)}
     snapshots = home.source.all("VolumeSnapshotClass.snapshot.storage.k8s.io")
-    has_snapshots = any(annotations_of(found).get("snapshot.storage.kubernetes.io/is-default-class") == "true" for found in snapshots)
+    has_snapshots = any(ObjectMeta(found).annotations.get("snapshot.storage.kubernetes.io/is-default-class") == "true" for found in snapshots)
     return bool(rook.for_talos(home).releases) and has_snapshots and any(driver.endswith(".csi.ceph.com") for driver in drivers)
 
 

@@ -8,7 +8,7 @@ from typing import Any
 from portkey_migrate.core.model import flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import numbers
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.storage import longhorn_settings as names
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.platform.releases import Release, charts_of
@@ -29,7 +29,7 @@ def longhorn_values(release: Release, home: Home) -> Iterator[tuple[str, Any, st
     """The path, the value and the reason of each setting that the values of the release do not give to Talos."""
     values = flatten(release.values)
     needed = {names.DEGRADED: "true", **home.longhorn_disks.settings}
-    if home.target is not None and not any(LABEL in labels_of(node) for node in home.target.all("Node")):
+    if home.target is not None and not any(LABEL in ObjectMeta(node).labels for node in home.target.all("Node")):
         needed[names.LABELLED_NODES] = "false"
     for prefix in (prefix for prefix, chart in charts_of(release, home).items() if chart == "longhorn"):
         for setting, wanted in (names.stated_settings(home.source.cluster) | needed).items():

@@ -11,7 +11,8 @@ from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
-from portkey_migrate.inspection.assignment.objects import annotations_of, labels_of, short_kind
+from portkey_migrate.core.model.known_products import of_driver
+from portkey_migrate.inspection.assignment.objects import ObjectMeta, short_kind
 from portkey_migrate.inspection.assignment.references import subjects_of
 from portkey_migrate.inspection.network.network_policies import peers
 from portkey_migrate.inspection.network.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS
@@ -24,11 +25,6 @@ from portkey_migrate.planning.platform.own_objects import OwnObjects
 from portkey_migrate.planning.platform.releases import Release, deployer_of
 from portkey_migrate.systems.helm import address_requests
 
-#: The product that brings each driver of volumes.
-DRIVERS = {
-    "local-path": "local-path-provisioner", "longhorn": "longhorn", "nfs.csi": "csi-driver-nfs", "smb.csi": "csi-driver-smb",
-    "nfs-subdir": "nfs-subdir-external-provisioner",
-}  # fmt: skip
 #: The controllers that give an Ingress a name or a tunnel at a provider.
 _PUBLISHES_ELSEWHERE = re.compile("tailscale|cloudflare|ngrok|netbird")
 _OF_A_CONTROLLER = {"traefik": OF_TRAEFIK, "ingress-nginx": "nginx.ingress.kubernetes.io/"}
@@ -67,7 +63,7 @@ class Exceptions:
 
     def is_served_by_rook(self, key: ObjectKey) -> bool:
         driver = str(self._assignment.objects[key].get("provisioner"))
-        return ROOK.name in self._products and driver.endswith((".rbd.csi.ceph.com", ".cephfs.csi.ceph.com"))
+        return ROOK.name in self._products and driver.endswith((".rbd.csi.ceph.com", ".cephfs.csi.ceph.com"))  # ceph-csi has them without a prefix
 
     def _is_for_k3s(self, key: ObjectKey) -> bool:
         return key.kind.endswith(".cattle.io") or (key.namespace == "kube-system" and key.name.startswith("k3s-"))
@@ -85,7 +81,8 @@ class Exceptions:
             return False
         manifest = self._assignment.objects[key]
         driver = str(manifest.get("provisioner"))
-        is_planned = any(part in driver and product in self._products for part, product in DRIVERS.items())
+        product, _ = of_driver(driver)
+        is_planned = product is not None and product is not ROOK and product.name in self._products
         is_there = any(other.get("provisioner") == driver for other in self._home.on_talos.all("StorageClass"))
         return not (is_planned or is_there) or bool(value_at(manifest, "parameters.clusterID"))
 
@@ -96,19 +93,19 @@ class Exceptions:
         return key.kind.endswith(".ceph.rook.io")
 
     def _reaches_another_cluster(self, key: ObjectKey) -> bool:
-        return labels_of(self._assignment.objects[key]).get("argocd.argoproj.io/secret-type") == "cluster"
+        return ObjectMeta(self._assignment.objects[key]).labels.get("argocd.argoproj.io/secret-type") == "cluster"
 
     def _acts_outside(self, key: ObjectKey) -> bool:
         """The components that a plan installs without a decision act only inside. Monitors and rules do nothing without their Prometheus."""
         group, kind = group_and_kind(key.kind)
         if kind == "Ingress":
             return bool(_PUBLISHES_ELSEWHERE.search(self._controller_of(key)))
-        product = definitions.PRODUCT_OF_GROUP.get(group)
-        if is_kubernetes_group(group) or product == MONITORING.name or cilium.will_serve(key, self._home):
+        products = definitions.products_of(group)
+        if is_kubernetes_group(group) or MONITORING.name in products or cilium.will_serve(key, self._home):
             return False
         if kind in ("PushSecret", "ClusterPushSecret"):
             return True
-        if product in self._products or (product and self._home.talos_serves(group)):
+        if products & self._products or (products and self._home.talos_serves(group)):
             return False
         if group == GATEWAY_API:
             return not ("traefik" in self._products and (definitions.of_gateway_api(self._home, self._releases) or cilium.gateways(self._home)))
@@ -144,7 +141,7 @@ class Exceptions:
             return False
         source, target = (products.ingress for products in self._home.products)
         prefix = _OF_A_CONTROLLER.get(source) if source != target and source not in self._products else None
-        is_ignored = prefix is not None and any(name.startswith(prefix) for name in annotations_of(self._assignment.objects[key]))
+        is_ignored = prefix is not None and any(name.startswith(prefix) for name in ObjectMeta(self._assignment.objects[key]).annotations)
         policies = (other for other in self._assignment.companions_of(key) if short_kind(other).endswith("Policy"))
         return is_ignored or any(map(self.reason_for, policies))
 
@@ -178,7 +175,7 @@ class Exceptions:
 
     def _controller_of(self, ingress: ObjectKey) -> str:
         manifest = self._assignment.objects[ingress]
-        name = value_at(manifest, "spec.ingressClassName") or annotations_of(manifest).get("kubernetes.io/ingress.class", "")
+        name = value_at(manifest, "spec.ingressClassName") or ObjectMeta(manifest).annotations.get("kubernetes.io/ingress.class", "")
         return str(value_at(self._assignment.objects.get(ObjectKey("IngressClass", "", name)), "spec.controller") or name)
 
     def _content(self, key: ObjectKey) -> dict[str, Any]:

@@ -8,14 +8,12 @@ from typing import NamedTuple
 
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.inspection.assignment.platform_parts import PRODUCTS
+from portkey_migrate.core.model.known_products import PRODUCTS, ROWS, Product
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.k3s.products import COMPONENTS, ROOK, Component, components
+from portkey_migrate.planning.k3s.products import COMPONENTS, ROOK, components
 from portkey_migrate.planning.platform import rook
 from portkey_migrate.planning.platform.releases import GITOPS, Release, deployer_of, whole_release
 
-#: Components of K3s for which Talos has its own, or none.
-_NOT_NEEDED = frozenset({"coredns", "klipper-lb", "klipper-helm", "kured", "system-upgrade-controller", "flannel", "kube-vip", "calico", "cilium"})
 _LONGEST_NAME = 48  # leaves room for the other words in the name of a task
 _FLUX_OPERATOR = "flux-operator"
 
@@ -45,7 +43,7 @@ def other_components(home: Home, planned: Sequence[Release]) -> Iterator[OtherCo
     for name, workloads in sorted(grouped((_name(key, home), key) for key in _other_workloads(home, planned)).items()):
         # The charts of these would start the apps, or create a Ceph cluster.
         is_unsafe = any(home.assignment.platform[key] in (*GITOPS, ROOK.name) for key in workloads)
-        release = None if is_unsafe else whole_release(Component(name), workloads, home)
+        release = None if is_unsafe else whole_release(Product(name), workloads, home)
         yield OtherComponent(name, workloads, release, _app_with_agent(name, workloads, home))
 
 
@@ -59,7 +57,11 @@ def _app_with_agent(name: str, workloads: Sequence[ObjectKey], home: Home) -> st
 
 def _other_workloads(home: Home, planned: Sequence[Release]) -> Iterator[ObjectKey]:
     assignment, installed = home.assignment, {release.component.name for release in planned}
-    settled = {*_NOT_NEEDED, *installed, *(component.name for component in COMPONENTS if component.repository)}
+    settled = {
+        *(product.name for product in ROWS if product.stays_on_k3s),
+        *installed,
+        *(component.name for component in COMPONENTS if component.repository),
+    }
     settled |= rook.CEPH_CLIENTS if any(rook.for_talos(home)) else set()
     settled.update(components(home.on_talos))
     on_talos = {key.name for key in home.on_talos.cluster}

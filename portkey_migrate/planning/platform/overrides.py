@@ -13,15 +13,16 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.apps.gitops.argocd.folder import DEPLOYS_APPS
 from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
-from portkey_migrate.core.cluster.names import is_default_class
+from portkey_migrate.core.cluster.names import LOCAL_PATH, is_default_class
 from portkey_migrate.core.model import flatten, value_at
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.yaml_writer import decide
 from portkey_migrate.inspection.assignment.platform_parts import main_image
 from portkey_migrate.inspection.network.cluster_networks import FIXED_PLACES
 from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.k3s.products import LOCAL_PATH, LONGHORN, components
+from portkey_migrate.planning.k3s.products import components
 from portkey_migrate.planning.platform import rook
 from portkey_migrate.planning.platform.addresses import kept, of_machines
 from portkey_migrate.planning.platform.longhorn_values import longhorn_values

@@ -17,7 +17,7 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS, INSTANCE
 from portkey_migrate.inspection.assignment.external import is_mirrored
 from portkey_migrate.inspection.assignment.field_managers import is_exposed_by_hand, kubectl_creators, managers_of
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of, has_prefix, is_common_namespace, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, has_prefix, is_common_namespace
 from portkey_migrate.inspection.assignment.platform_parts import is_platform_object
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.object_rules import is_untouched_account, rule_of
@@ -55,7 +55,7 @@ _ARGOCD_SECRET = "argocd.argoproj.io/secret-type"  # noqa: S105 (the name of a l
 
 def has_labels_of_a_chart(manifest: Object) -> bool:
     """In their present or their older form. Argo CD renders charts without a release."""
-    labels = labels_of(manifest)
+    labels = ObjectMeta(manifest).labels
     return "helm.sh/chart" in labels or ("chart" in labels and labels.get("heritage") == "Helm")
 
 
@@ -152,10 +152,12 @@ class OwnObjects:
     def _is_of_the_cluster(self, key: ObjectKey) -> bool:
         manifest = self._assignment.objects[key]
         if key.kind in ("Secret", "ConfigMap"):
-            is_copied_elsewhere = SEALING_KEY in labels_of(manifest) or labels_of(manifest).get(_ARGOCD_SECRET, "cluster") != "cluster"
+            is_copied_elsewhere = (
+                SEALING_KEY in ObjectMeta(manifest).labels or ObjectMeta(manifest).labels.get(_ARGOCD_SECRET, "cluster") != "cluster"
+            )
             writer = writer_of(manifest)
-            has_writer = writer not in (BY_HAND, KUBERNETES) and not (writer is OTHER_CONTROLLER and _FILE in annotations_of(manifest))
-            if is_copied_elsewhere or has_writer or labels_of(manifest).get("owner") == "helm":
+            has_writer = writer not in (BY_HAND, KUBERNETES) and not (writer is OTHER_CONTROLLER and _FILE in ObjectMeta(manifest).annotations)
+            if is_copied_elsewhere or has_writer or ObjectMeta(manifest).labels.get("owner") == "helm":
                 return True
         is_usual_account = key.kind == "ServiceAccount" and (key.name == "default" or key.namespace.startswith("kube-")) and self._is_bare(key)
         is_built_in = is_platform_object(key, self._assignment.index) and key.kind != "RuntimeClass"
@@ -170,7 +172,7 @@ class OwnObjects:
     def _is_of_a_controller(self, key: ObjectKey) -> bool:
         """An object that GitOps deploys is the owner's, also if a controller writes it too."""
         managers = managers_of(self._assignment.objects[key])
-        is_hook = "helm.sh/hook" in annotations_of(self._assignment.objects[key])
+        is_hook = "helm.sh/hook" in ObjectMeta(self._assignment.objects[key]).annotations
         return is_hook or (bool(managers) and not any(map(_TOOL_OF_PEOPLE.match, managers)) and not self._assignment.deployers.source_of(key))
 
     @cached_property
@@ -223,11 +225,11 @@ class OwnObjects:
 
 
 def _chart_of(manifest: Object) -> str | None:
-    return labels_of(manifest).get("helm.sh/chart") or labels_of(manifest).get("chart")
+    return ObjectMeta(manifest).labels.get("helm.sh/chart") or ObjectMeta(manifest).labels.get("chart")
 
 
 def _share_a_name(first: Object, second: Object) -> bool:
-    return any(label in _NAMING_LABELS for label, _ in labels_of(first).items() & labels_of(second).items())
+    return any(label in _NAMING_LABELS for label, _ in ObjectMeta(first).labels.items() & ObjectMeta(second).labels.items())
 
 
 def _time_between(first: Object, second: Object) -> timedelta:
@@ -237,7 +239,7 @@ def _time_between(first: Object, second: Object) -> timedelta:
 
 
 def _is_of_k3s(manifest: Object) -> bool:
-    return bool(_FILE_OF_K3S.fullmatch(annotations_of(manifest).get(_FILE, "")))
+    return bool(_FILE_OF_K3S.fullmatch(ObjectMeta(manifest).annotations.get(_FILE, "")))
 
 
 def _is_setting_in_any_chart(key: ObjectKey) -> bool:

@@ -14,10 +14,11 @@ from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.known_products import Product
 from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.k3s.products import COMPONENTS, ROOK_CLUSTER, Component, component_of
+from portkey_migrate.planning.k3s.products import COMPONENTS, ROOK_CLUSTER, component_of
 from portkey_migrate.planning.platform.running_versions import chart_for, running_version
 from portkey_migrate.systems.helm import RELEASE, merged
 from portkey_migrate.systems.kube.helm_values import ChartValues, chart_source
@@ -33,7 +34,7 @@ _PUBLIC_ADDRESS = re.compile(r"(https?|oci)://[^@?]+")
 class Release:
     """One installation of a component."""
 
-    component: Component
+    component: Product
     name: str
     namespace: str
     chart: str
@@ -63,7 +64,7 @@ class Release:
         return self.chart == (self.component.chart or self.component.name)
 
 
-def releases_of(component: Component, home: Home) -> list[Release]:
+def releases_of(component: Product, home: Home) -> list[Release]:
     """The releases of a component on K3s. If none of them can be installed again, the chart of `COMPONENTS` with its defaults."""
     running = (key for key in home.assignment.platform if key.kind in OWNERS and component_of(home.assignment.objects[key]) == component.name)
     groups = grouped((deployer_of(key, home), key) for key in running)
@@ -108,7 +109,7 @@ def _files_of(source: Object) -> list[str]:
     return [posixpath.normpath(name.partition("/")[2] if name.startswith(("$", "/")) else f"{_folder_of(source)}/{name}") for name in named]
 
 
-def whole_release(component: Component, workloads: Sequence[ObjectKey], home: Home, beside: Collection[ObjectKey] = ()) -> Release | None:
+def whole_release(component: Product, workloads: Sequence[ObjectKey], home: Home, beside: Collection[ObjectKey] = ()) -> Release | None:
     """The one release of these workloads. None: it is not found, or it would also start something that is not `beside` them, or change Ceph."""
     deployer, *others = {deployer_of(key, home) for key in workloads}
     if deployer is None or others:
@@ -120,7 +121,7 @@ def whole_release(component: Component, workloads: Sequence[ObjectKey], home: Ho
         return None
     # A chart can put a workload into another namespace than its own.
     namespace = value_at(index.objects.get(deployer), "spec.destination.namespace")
-    namespace = namespace or annotations_of(index.objects[workloads[0]]).get("meta.helm.sh/release-namespace", workloads[0].namespace)
+    namespace = namespace or ObjectMeta(index.objects[workloads[0]]).annotations.get("meta.helm.sh/release-namespace", workloads[0].namespace)
     return next((replace(release, namespace=namespace) for release in as_on_k3s(component, deployer, running, home)), None)
 
 
@@ -136,7 +137,7 @@ def charts_of(release: Release, home: Home) -> dict[str, str]:
     return {f"{chart.get('alias') or chart.get('name')}.": str(chart.get("name")) for chart in dependencies}
 
 
-def _usual(component: Component, workloads: Sequence[ObjectKey], home: Home) -> Release:
+def _usual(component: Product, workloads: Sequence[ObjectKey], home: Home) -> Release:
     """The release of a component that K3s has from manifests, or not at all. What K3s has in kube-system gets a namespace of its own."""
     chart = component.chart or component.name
     namespace = next((key.namespace for key in workloads if key.namespace != "kube-system" or chart == "sealed-secrets"), component.name)
@@ -154,17 +155,17 @@ def _usual(component: Component, workloads: Sequence[ObjectKey], home: Home) -> 
     return release
 
 
-def _for_each_class(component: Component, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
+def _for_each_class(component: Product, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
     """A release for each IngressClass of the controllers whose values are unknown, so that the Ingresses keep their classes."""
-    classes = sorted(home.source.all("IngressClass"), key=lambda found: found["metadata"]["name"] != "nginx")
+    classes = sorted(home.source.all("IngressClass"), key=lambda found: ObjectMeta(found).name != "nginx")
     for found in classes:
-        name, argument = found["metadata"]["name"], f"--controller-class={value_at(found, 'spec.controller')}"
+        name, argument = ObjectMeta(found).name, f"--controller-class={value_at(found, 'spec.controller')}"
         if own := [key for key in workloads if any(argument in program.words for program in home.assignment.programs_of(key))]:
             usual = _usual(component, own, home)
             yield usual if name == "nginx" else replace(usual, name=f"ingress-nginx-{name.removeprefix('nginx-')}", ingress_class=found)
 
 
-def as_on_k3s(component: Component, deployer: ObjectKey, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
+def as_on_k3s(component: Product, deployer: ObjectKey, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
     """The release of these workloads, if its chart and its values can be found."""
     usual, installer = _usual(component, workloads, home), home.assignment.objects.get(deployer, {})
     origin = deployer if deployer.kind in (RELEASE, "Application") else stored_release(installer)
@@ -214,5 +215,5 @@ def _repository(key: ObjectKey, installer: Object, home: Home) -> str:
 
 def _version_in_labels(chart: str, workloads: Sequence[ObjectKey], home: Home) -> str:
     """The version of a chart in the labels of its workloads, which have `_` in place of `+`."""
-    labels = (labels_of(home.assignment.objects[key]).get("helm.sh/chart", "") for key in workloads)
+    labels = (ObjectMeta(home.assignment.objects[key]).labels.get("helm.sh/chart", "") for key in workloads)
     return next((found[1].replace("_", "+") for label in labels if (found := re.fullmatch(rf"{re.escape(chart)}-(v?\d.*)", label))), "")

@@ -8,13 +8,14 @@ from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.known_products import PRODUCTS, VERSIONS, Product
 from portkey_migrate.core.model.talos_settings import KUBERNETES_OF_TALOS, minor
-from portkey_migrate.core.model.versions import OLDER_CHARTS, OLDEST_KUBERNETES_OF_CILIUM, PROPOSED_TALOS, VERSIONS, numbers
-from portkey_migrate.inspection.assignment.objects import Object, labels_of, pod_template
+from portkey_migrate.core.model.versions import OLDEST_KUBERNETES_OF_CILIUM, PROPOSED_TALOS, numbers
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, pod_template
 from portkey_migrate.inspection.assignment.platform_parts import main_image
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
-from portkey_migrate.planning.k3s.products import COMPONENTS, Component, component_of
+from portkey_migrate.planning.k3s.products import COMPONENTS, component_of
 
 
 def kubernetes_for_talos(home: Home) -> tuple[str, str]:
@@ -33,27 +34,26 @@ def _kubernetes_of(cluster: Contents) -> str:
     return f"v{'.'.join(map(str, newest))}" if newest else ""
 
 
-def running_version(component: Component, workloads: Iterable[Object]) -> str:
+def running_version(component: Product, workloads: Iterable[Object]) -> str:
     """The newest version of a component among these workloads, without a `v`; "": none tells it."""
     versions = (_version_of(component, workload) for workload in workloads if component_of(workload) == component.name)
     return max(filter(numbers, versions), key=numbers, default="").removeprefix("v")
 
 
-def _version_of(component: Component, workload: Object) -> str:
+def _version_of(component: Product, workload: Object) -> str:
     pods = pod_template(ObjectKey.of(workload), workload)
-    image, label = main_image(pods) if pods else "", str(labels_of(workload).get("app.kubernetes.io/version", ""))
-    if not image_name(image).endswith(component.image or component.name):
+    image, label = main_image(pods) if pods else "", str(ObjectMeta(workload).labels.get("app.kubernetes.io/version", ""))
+    if not image_name(image).endswith(component.versioned_image or component.name):
         return ""
     tag = image.partition("@")[0].rpartition(":")[2]
     return tag if numbers(tag) and component.name != "flux-system" else label  # the controllers of Flux have numbers of their own
 
 
-def chart_for(component: Component, running: str) -> tuple[str, str]:
+def chart_for(component: Product, running: str) -> tuple[str, str]:
     """The version of the chart that is closest to a running program, and that of the program in this chart."""
-    proposed, _, program = component.versions
+    proposed, _, program, older = component.versions
     if program:
-        older = OLDER_CHARTS.get(component.chart, {}).items()
-        return next(((chart, inside) for chart, inside in older if minor(inside) == minor(running)), (proposed, program))
+        return next(((chart, inside) for chart, inside in older.items() if minor(inside) == minor(running)), (proposed, program))
     program = (running.partition("-")[0] or proposed).removeprefix("v")  # no chart has the suffix of an image
     return f"v{program}" if proposed.startswith("v") else program, program
 
@@ -66,8 +66,8 @@ def downgrades(home: Home) -> Iterator[str]:
         on_talos, reason = _kubernetes_of(home.target), "`migrate` does not upgrade a cluster"
     if on_talos and minor(on_talos) < minor(on_k3s):
         yield f"Kubernetes goes back from {on_k3s} to {on_talos}, because {reason}. Talos can refuse or drop newer fields of your objects."
-    cilium = running_version(Component("cilium"), home.source.all(*OWNERS))
-    if home.converts_machines and numbers(cilium) > numbers(proposed := VERSIONS["cilium"].proposed):
+    cilium = running_version(PRODUCTS["cilium"], home.source.all(*OWNERS))
+    if home.converts_machines and numbers(cilium) > numbers(proposed := PRODUCTS["cilium"].versions.proposed):
         yield f"Cilium goes back from {cilium} to {proposed}, for which the files in talos/ are written. You can change it in install-cilium."
     if home.target is None:
         return

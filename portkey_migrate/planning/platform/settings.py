@@ -12,13 +12,14 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.known_products import ROWS
 from portkey_migrate.inspection.assignment.objects import short_kind
 from portkey_migrate.inspection.objects.object_rules import in_order
+from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.planning.home import Home, describe
-from portkey_migrate.planning.k3s.products import LONGHORN
 from portkey_migrate.planning.platform import cilium, definitions
 from portkey_migrate.planning.platform.longhorn_values import backup_secrets
-from portkey_migrate.planning.platform.not_copied import DRIVERS, Exceptions
+from portkey_migrate.planning.platform.not_copied import Exceptions
 from portkey_migrate.planning.platform.other_components import OtherComponent, other_components
 from portkey_migrate.planning.platform.own_objects import OwnObjects
 from portkey_migrate.planning.platform.releases import Release
@@ -118,7 +119,7 @@ class Settings:
     def _is_missing(self, key: ObjectKey) -> bool:
         """Whether Talos neither has an object nor gets it with a chart. That of Rook renders a class only with its pool."""
         is_class = key.kind == "StorageClass"
-        of_product = is_class and DRIVERS.get(key.name.removesuffix("-static")) in self._products
+        of_product = is_class and any(key.name in row.storage_classes.split() for row in ROWS if row.name in self._products)
         of_chart = self._own.comes_with_a_chart(key) and not (is_class and self._exceptions.is_served_by_rook(key))
         return not (of_product or of_chart or key.name == "kube-root-ca.crt" or key in self._home.on_talos.cluster)
 
@@ -136,8 +137,8 @@ class Settings:
         group = group_and_kind(key.kind)[0]
         spec = self._assignment.objects[key].get("spec") or self._assignment.objects[key].get("parameters")
         if not key.namespace and key.kind not in _NEEDED:  # its Secrets are in the namespace of its controller
-            product = definitions.PRODUCT_OF_GROUP.get(group, "")
-            namespaces = [product, *(workload.namespace for workload, name in self._assignment.platform.items() if name == product)]
+            products = definitions.products_of(group)
+            namespaces = [*sorted(products), *(workload.namespace for workload, name in self._assignment.platform.items() if name in products)]
             needs.update(self._named_in(spec, namespaces, ["Secret"]))
         if store := value_at(spec, "provider.kubernetes.remoteNamespace"):
             needs.update(secret for secret in self._assignment.index.of_kind("Secret") if secret.namespace == store and ".helm." not in secret.name)

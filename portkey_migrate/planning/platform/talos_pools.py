@@ -11,7 +11,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import decide
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.platform.addresses import reserved
@@ -181,10 +181,10 @@ def _addresses(found: tuple[str, str] | None) -> dict[str, Any]:
 def _allocation(pool: _OwnPool, home: Home) -> dict[str, Any]:
     """MetalLB cannot select a Service by its name. Labels are used only where its namespace has a load balancer of another pool."""
     namespaces = sorted({key.namespace for key in pool.services})
-    others = [labels_of(home.assignment.objects[key]) for key in _balanced(home) if key.namespace in namespaces and key not in pool.services]
+    others = [ObjectMeta(home.assignment.objects[key]).labels for key in _balanced(home) if key.namespace in namespaces and key not in pool.services]
     selectors = []
     for key in pool.services if others else ():
-        labels = labels_of(home.assignment.objects[key])
+        labels = ObjectMeta(home.assignment.objects[key]).labels
         wanted = {name: labels[name] for name in _LASTING_LABELS if name in labels}
         absent = sorted({name for other in others if wanted.items() <= other.items() for name in _LASTING_LABELS if name in other} - wanted.keys())
         terms = [{"key": name, "operator": "DoesNotExist"} for name in absent]

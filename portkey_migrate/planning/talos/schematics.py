@@ -9,11 +9,11 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.boards import Board
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.yaml_writer import value
-from portkey_migrate.inspection.assignment.objects import labels_of, pod_template
+from portkey_migrate.inspection.assignment.objects import ObjectMeta, pod_template
 from portkey_migrate.inspection.nodes.placement import quantity, requests_of
+from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.machines import Machine
-from portkey_migrate.planning.k3s.products import LONGHORN
 from portkey_migrate.systems.talos.documents import SCHEMATIC
 from portkey_migrate.systems.talos.factory import Build
 from portkey_migrate.systems.talos.schematics import FOR_PCS, Schematic, file_of_board
@@ -109,7 +109,7 @@ def _extensions(home: Home) -> dict[str, dict[str, str]]:
 def _signs_of_hardware(home: Home) -> Iterator[str]:
     """What the nodes offer, and what Pods ask for, also those of stopped workloads."""
     for node in home.source.all("Node"):
-        yield from (label for label, text in labels_of(node).items() if text == "true")
+        yield from (label for label, text in ObjectMeta(node).labels.items() if text == "true")
         yield from (name for name, amount in (value_at(node, "status.allocatable") or {}).items() if quantity(amount))
     for key in home.source.cluster:
         if pods := pod_template(key, home.source.cluster.get(key) or {}):

@@ -15,6 +15,7 @@ from urllib.parse import quote
 
 from portkey_migrate.core.errors import UnknownName, Unreachable
 from portkey_migrate.core.model.kind_names import BARE_KINDS, group_and_kind, kind_name
+from portkey_migrate.core.model.known_products import products_of_kind
 from portkey_migrate.core.text import shell_line
 
 if TYPE_CHECKING:
@@ -244,28 +245,9 @@ def _add_version(served: ServedKinds, kube: Server, group: str, version: str) ->
 
 def not_served_text(side: str, name: str) -> tuple[str, str]:
     """What a cluster lacks, and what the operator can do."""
-    group, _ = group_and_kind(name)
-    if product := _PRODUCTS.get(group):
+    group, kind = group_and_kind(name)
+    if product := next((product.title or product.name for product in products_of_kind(f"{kind}.{group}")), ""):
         return f"the {side} has no API for {kind_of(name).argument}, which is part of {product}", f"install {product} on the {side}"
     if "." in name:
         return f"the {side} has no API for {name}", f"install the program that defines this kind on the {side}"
     return f"the {side} has no API for {name}", "its version of Kubernetes does not have this kind"
-
-
-#: For messages: the program that defines a group.
-_PRODUCTS = {
-    "actions.github.com": "the Actions Runner Controller",
-    "argoproj.io": "Argo CD",
-    "cert-manager.io": "cert-manager",
-    "cilium.io": "Cilium",
-    "external-secrets.io": "External Secrets",
-    "helm.cattle.io": "K3s",
-    "k8s.mariadb.com": "the MariaDB operator",
-    "longhorn.io": "Longhorn",
-    "metallb.io": "MetalLB",
-    "monitoring.coreos.com": "the Prometheus operator",
-    "snapshot.storage.k8s.io": "the snapshot controller",
-    "traefik.io": "Traefik",
-    "volsync.backube": "VolSync",
-    **{f"{part}.toolkit.fluxcd.io": "Flux" for part in ("helm", "kustomize", "source")},
-}

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.answers import Certificate
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.acme.resolvers import Traefik
 from portkey_migrate.traffic.addresses.pools import external_ips
@@ -60,7 +60,7 @@ def _replaces(seen: Certificate, expected: Certificate) -> bool:
 
 def _places(context: Context, traefik: Traefik) -> list[tuple[str, int]]:
     """The ports for HTTPS of the Services that select its Pod."""
-    pods = [labels_of(pod).items() for pod in context.pods(traefik.workload.ref("target")) if is_ready(pod)]
+    pods = [ObjectMeta(pod).labels.items() for pod in context.pods(traefik.workload.ref("target")) if is_ready(pod)]
     places = []
     for service in context.list("target", "Service", traefik.workload.namespace):
         selector = (value_at(service, "spec.selector") or {}).items()

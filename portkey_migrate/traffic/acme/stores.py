@@ -92,7 +92,7 @@ def for_the_export(context: Context) -> dict[str, Content]:
 def _of_k3s(context: Context, traefik: Traefik) -> Content:
     """A file keeps the resolvers that were removed or have another file by now."""
     if "source" not in context.sides:
-        saved = cast("ExportedKube", context.system("source")).certificates() if context.plan.all_at_once else {}
+        saved = cast("ExportedKube", context.system("source")).certificates() if context.plan.moves_at_once else {}
         if str(traefik.workload) not in saved:
             raise Unreachable(f"K3s has ended, and no export has the certificates of {traefik.name}")
         return dict(saved[str(traefik.workload)])

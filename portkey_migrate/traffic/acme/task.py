@@ -123,7 +123,7 @@ def traefik_certificates_are_current(context: Context) -> CheckResult:
     """Traefik on K3s has ordered or renewed no certificate that Talos lacks."""
     if not stores.task_for_certificates(context.plan):
         return skip(_NO_TASK, cluster="both")
-    if context.plan.all_at_once is not None or context.sides != ("source", "target"):
+    if not context.clusters_run_together:
         return skip("the clusters do not run together", cluster="both")
     if not any(stores.ready_pod(context, "source", traefik) for traefik in traefiks_of(context, "source")):
         return skip("no Traefik with a resolver runs on K3s", cluster="source")
@@ -153,7 +153,7 @@ def objects_of_task(context: Context) -> CopiedObjects:
     """The workloads that get certificates, and the names that lead to Talos already. In one evening, nobody uses those yet."""
     if not context.has_target:
         return CopiedObjects(())
-    names = look_up(context, begun_apps(context)) if context.plan.all_at_once is None else ()
+    names = () if context.plan.moves_at_once else look_up(context, begun_apps(context))
     hosts = [ObjectKey(_HOST, "", name.name) for name in names if name.leads_to("target")]
     return CopiedObjects(tuple(map(str, (*(traefik.workload for traefik in _takers(context)), *hosts))))
 

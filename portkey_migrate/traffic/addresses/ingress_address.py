@@ -26,6 +26,7 @@ from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, CopiedObjects
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import current_address, published_addresses
 from portkey_migrate.inspection.platform.product import chosen_name
 from portkey_migrate.traffic.addresses import ingress_services, pools, steps
@@ -52,14 +53,14 @@ class _OfIngress(Step):
     def recorded_release(self, context: Context) -> Change | None:
         return context.changes.get(f"{RELEASE}{self.suffix}")
 
-    def on_k3s(self, context: Context) -> pools.Manifest:
+    def on_k3s(self, context: Context) -> Object:
         """{} if it is not found."""
         if self.service:
             return context.get(Ref("source", "Service", self.namespace, self.service)).object or {}
         release = self.recorded_release(context)
         return planned_service(context, "source") if release is None else context.get(release.ref).object or {}
 
-    def on_talos(self, context: Context) -> pools.Manifest:
+    def on_talos(self, context: Context) -> Object:
         """{} if it is not found."""
         original = self.on_k3s(context)
         if not original:
@@ -151,7 +152,7 @@ class TakeAddress(_ForIngressAddress, steps.ForAddress):
     def ref(self, context: Context) -> Ref:
         return self.second_service(context)
 
-    def _spec(self, context: Context) -> pools.Manifest:
+    def _spec(self, context: Context) -> Object:
         return {"type": "LoadBalancer", "loadBalancerIP": self.moving_address(context)}
 
     def sent_only(self, context: Context) -> Fields:
@@ -166,7 +167,7 @@ class TakeAddress(_ForIngressAddress, steps.ForAddress):
         return steps.has_address(change.ref, self.moving_address(context), context, wanted=not context.rolling_back)
 
 
-def _ports(service: pools.Manifest) -> dict[str, pools.Manifest]:
+def _ports(service: Object) -> dict[str, Object]:
     """The ports of a Service by `443/TCP`, without their node ports."""
     ports = value_at(service, "spec.ports") or ()
     return {f"{port['port']}/{port.get('protocol', 'TCP')}": {key: port[key] for key in port if key != "nodePort"} for port in ports}
@@ -209,7 +210,7 @@ def ingress_address_can_move(context: Context) -> CheckResult:
     return worst_of([result, warn(what, "before K3s ends, point the names and clients of that address to Talos")], result)
 
 
-def _obstacles(context: Context, old: pools.Manifest, new: pools.Manifest) -> Iterator[Obstacle]:
+def _obstacles(context: Context, old: Object, new: Object) -> Iterator[Obstacle]:
     if reason := ingress_services.why_it_stays(context, old):
         yield reason, _USE_DNS
     if missing := sorted(_ports(old).keys() - _ports(new).keys()):

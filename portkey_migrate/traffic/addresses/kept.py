@@ -46,7 +46,7 @@ class _Ending(NamedTuple):
 def addresses_are_kept(context: Context) -> CheckResult:
     """If everything moves at once, the ingress and each other Service have the same addresses on Talos, and Cilium opens their ports."""
     plan = context.plan
-    if plan.all_at_once is None or context.has_target or not plan.k3s_machines:
+    if not context.talos_comes_in_the_downtime or not plan.k3s_machines:
         return skip("Talos does not replace K3s in one evening", cluster="source")
     assignment = read_assignment(context)
     problems = [*_shared_ports(assignment), *_excluded_machines(plan)] if cilium.serves_at_nodes(plan) else []

@@ -28,7 +28,7 @@ Users = dict[str, str]  # an IP address → what needs it
 def addresses_in_pools(context: Context) -> Iterator[CheckResult]:
     """A pool of K3s does not count if everything moves at once, because it has ended when Talos starts."""
     plan = context.plan
-    is_beside_k3s = plan.all_at_once is None and "source" in context.sides
+    is_beside_k3s = not plan.moves_at_once and "source" in context.sides
     new = _new_addresses(plan)
     for pool in pools.pools_of(context, "source") if is_beside_k3s else ():
         yield from _overlap(context, pool, new, "of K3s")
@@ -63,7 +63,7 @@ def _existing_addresses(context: Context) -> Users:
     for side in context.sides:
         for node in context.list(side, "Node"):
             found |= dict.fromkeys(addresses_of(node), f"node {node['metadata']['name']}")
-    of_k3s = [plan.source.facts.get("vip", ""), *kube_vip_addresses(context)] if plan.all_at_once is None and "source" in context.sides else []
+    of_k3s = [plan.source.facts.get("vip", ""), *kube_vip_addresses(context)] if not plan.moves_at_once and "source" in context.sides else []
     return found | dict.fromkeys((*of_k3s, taken_over_address(plan)), "the VIP of K3s")
 
 

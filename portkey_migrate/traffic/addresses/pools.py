@@ -5,7 +5,7 @@ See facts/platform-components#one-address-on-two-clusters.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, NamedTuple
@@ -18,14 +18,13 @@ from portkey_migrate.core.cluster.load_balancer_classes import private_class
 from portkey_migrate.core.model import App, Fields, OpenPort, Plan, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import TCP, UDP
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import digest_of
 from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import published_addresses, readable
 from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.inspection.platform.provided import task_for_pool
 
-Manifest = Mapping[str, Any]
 Range = tuple[IPv4Address, IPv4Address]
 _FAR = 2**32  # more than the difference of any two addresses
 
@@ -67,7 +66,7 @@ REQUESTS = (REQUESTED_ADDRESS, *(annotation_path(name) for product in LOAD_BALAN
 
 class Pool(NamedTuple):
     product: LoadBalancer
-    manifest: Manifest
+    manifest: Object
 
     @property
     def name(self) -> str:
@@ -107,26 +106,26 @@ def unread_pool_kinds(context: Context, side: str) -> list[str]:
     return [product.pool_kind for product in LOAD_BALANCERS if side in context.systems and _objects(context, side, product.pool_kind) is None]
 
 
-def advertisements_of(context: Context) -> list[tuple[str, Manifest]]:
+def advertisements_of(context: Context) -> list[tuple[str, Object]]:
     """Those of Talos, each with its kind."""
     kinds = (product_of(context, "target") or CILIUM).advertisement_kinds
     return [(kind, found) for kind in kinds for found in _objects(context, "target", kind) or ()]
 
 
-def advertisements_near(context: Context, address: str) -> list[tuple[str, Manifest]]:
+def advertisements_near(context: Context, address: str) -> list[tuple[str, Object]]:
     """Those of Talos. The first one announces the pool that is nearest to an address, and so names the cards of its network."""
     distances = {}
     for pool in (pool for pool in pools_of(context, "target") if pool.name != pool_name(address)):
         differences = [int(first) ^ int(wanted) for first, _ in ranges_of(pool.manifest) for wanted, _ in address_range([address])]
         distances[pool.name] = min(differences, default=_FAR).bit_length()
 
-    def distance(advertisement: tuple[str, Manifest]) -> int:
+    def distance(advertisement: tuple[str, Object]) -> int:
         return min((distances.get(name, _FAR) for name in value_at(advertisement[1], "spec.ipAddressPools") or ()), default=_FAR)
 
     return sorted(advertisements_of(context), key=distance)
 
 
-def _objects(context: Context, side: str, kind: str) -> Sequence[Manifest] | None:
+def _objects(context: Context, side: str, kind: str) -> Sequence[Object] | None:
     """Each question for a kind that is not served makes the client list all kinds again."""
     return context.remembered(f"readable {kind} of the {side}", lambda: readable(context, side, kind))
 
@@ -141,17 +140,17 @@ def holders_of(context: Context, side: str, address: str) -> list[str]:
     return [name_of(service) for service in context.list(side, "Service") if address in published_addresses(service)]
 
 
-def annotations_named(service: Manifest, names: Sequence[str]) -> dict[str, Any]:
+def annotations_named(service: Object, names: Sequence[str]) -> dict[str, Any]:
     """Those of these annotations that a Service has, as field paths."""
     return {path: value for path in map(annotation_path, names) if (value := value_at(service, path))}
 
 
-def request_for(address: str, service: Manifest, product: LoadBalancer) -> Fields:
+def request_for(address: str, service: Object, product: LoadBalancer) -> Fields:
     """The fields that ask a product for the address of this Service. MetalLB refuses a Service that asks in two ways."""
     return annotations_named(service, product.requests) or {REQUESTED_ADDRESS: address}
 
 
-def ranges_of(pool: Manifest) -> Iterator[Range]:
+def ranges_of(pool: Object) -> Iterator[Range]:
     """The addresses of a pool of either product. Cilium named its blocks `cidrs` before 1.15."""
     for text in value_at(pool, "spec.addresses") or []:
         yield from address_range(str(text).split("-"))
@@ -181,7 +180,7 @@ def ipv4_network(text: str) -> IPv4Network | None:
 # ---- where clients reach an app without a route ----
 
 
-def external_ips(service: Manifest) -> list[str]:
+def external_ips(service: Object) -> list[str]:
     return list(value_at(service, "spec.externalIPs") or ())
 
 
@@ -198,7 +197,7 @@ def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Worklo
     """
     assigned, objects = assignment.apps[app.name], assignment.objects
     created = [key for key in assigned.created if key.kind == "Service" and any(selects(objects[key], workload) for workload in workloads)]
-    staying = set() if app.strategy == ROLLING else addresses_of_machines(assignment, context.plan.k3s_machines)
+    staying = set() if app.moves_alone else addresses_of_machines(assignment, context.plan.k3s_machines)
     external = {key: tuple(ip for ip in external_ips(objects[key]) if ip in staying) for key in (*assigned.of_kind("Service"), *created)}
     keys = [key for key in external if external[key] or value_at(objects[key], "spec.type") in ("NodePort", "LoadBalancer")]
     own = [key for key in keys if key in assigned.owned and not app.installed]
@@ -211,13 +210,13 @@ def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Worklo
         stays = key in own and key not in moving
         sharing_key = _key_if_shared(key, assignment) if stays else ""
         for port in ports_of(objects[key], moves=key in moving):
-            is_forwarded = stays and app.strategy == ROLLING and _can_be_forwarded(port, objects[key], assignment)
+            is_forwarded = stays and app.moves_alone and _can_be_forwarded(port, objects[key], assignment)
             addresses = port.addresses or external[key]
             ports.append(replace(port, addresses=addresses, is_forwarded=is_forwarded, sharing_key=sharing_key, external_ips=external[key]))
     return tuple(ports)
 
 
-def _can_be_forwarded(port: OpenPort, service: Manifest, assignment: Assignment) -> bool:
+def _can_be_forwarded(port: OpenPort, service: Object, assignment: Assignment) -> bool:
     """A port without a node port must not get one. A pool can take a shared address from a Service whose policy changes."""
     keeps_address = not port.is_local or not any(is_of_a_pool(address, assignment) for address in port.addresses)
     return port.protocol == UDP and bool(port.node_port and value_at(service, "spec.selector")) and keeps_address
@@ -229,7 +228,7 @@ def _key_if_shared(key: ObjectKey, assignment: Assignment) -> str:
     return sharing_key if sharing_key and any(_sharing_key(assignment.objects[other]) == sharing_key for other in others) else ""
 
 
-def _sharing_key(service: Manifest) -> str:
+def _sharing_key(service: Object) -> str:
     """With the policy Local, both products let only Services of the same Pods share an address."""
     address = next(iter(published_addresses(service)), "")
     if address and value_at(service, "spec.externalTrafficPolicy") == "Local":
@@ -244,7 +243,7 @@ def is_of_a_pool(address: str, assignment: Assignment) -> bool:
     return False
 
 
-def ports_of(service: Manifest, *, moves: bool) -> Iterator[OpenPort]:
+def ports_of(service: Object, *, moves: bool) -> Iterator[OpenPort]:
     namespace, name = name_of(service).split("/")
     addresses, is_local = tuple(published_addresses(service)), value_at(service, "spec.externalTrafficPolicy") == "Local"
     for port in value_at(service, "spec.ports") or []:

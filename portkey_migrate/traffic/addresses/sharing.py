@@ -11,6 +11,7 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.addresses import pools
 
@@ -44,7 +45,7 @@ class AllowSharing(Step):
             return {}
         return self._fields(service, product, context)
 
-    def _fields(self, service: pools.Manifest, product: pools.LoadBalancer, context: Context) -> Fields:
+    def _fields(self, service: Object, product: pools.LoadBalancer, context: Context) -> Fields:
         if pools.annotations_named(service, product.shares):
             return {}
         return {annotation_path(product.shares[0]): self.key, **(_ACROSS_NAMESPACES if product == pools.CILIUM else {})}
@@ -68,7 +69,7 @@ class ShareAddress(AllowSharing):
 
     kind = "share-address"
 
-    def _fields(self, service: pools.Manifest, product: pools.LoadBalancer, context: Context) -> Fields:
+    def _fields(self, service: Object, product: pools.LoadBalancer, context: Context) -> Fields:
         key = annotation_path(product.shares[0])
         if value_at(service, key) != self.key:
             return {}
@@ -78,7 +79,7 @@ class ShareAddress(AllowSharing):
         return {annotation_path(product.requests[0]): addresses[0]} if addresses else {}
 
 
-def _requested(service: pools.Manifest, product: pools.LoadBalancer) -> str:
+def _requested(service: Object, product: pools.LoadBalancer) -> str:
     return str(next(iter(pools.annotations_named(service, product.requests).values()), value_at(service, pools.REQUESTED_ADDRESS) or ""))
 
 

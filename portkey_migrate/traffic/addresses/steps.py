@@ -21,9 +21,9 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, O
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.addresses import pools
-from portkey_migrate.traffic.addresses.pools import Manifest
 from portkey_migrate.traffic.addresses.sharing import share_addresses
 from portkey_migrate.traffic.external_dns import DNS_TARGETS, fixed_target
 
@@ -40,7 +40,7 @@ KEPT_WITH_THE_ADDRESS = (*_OF_LOAD_BALANCERS, _POLICY)
 _IS_FREE = ("address-is-free",)
 
 
-def _parked(service: Manifest, address: str) -> Fields:
+def _parked(service: Object, address: str) -> Fields:
     """The fields of a Service that has no address. It keeps its node ports, and gets no new ones."""
     has_node_ports = any(port.get("nodePort") for port in value_at(service, "spec.ports") or [])
     policy = {} if has_node_ports or value_at(service, "spec.externalIPs") else {_POLICY: None}
@@ -71,7 +71,7 @@ class _OfService(Step):
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.namespace, self.service)
 
-    def _existing(self, observed: Observation, context: Context) -> Manifest:
+    def _existing(self, observed: Observation, context: Context) -> Object:
         if observed.object is None:
             raise Blocked(f"{self.ref(context)} is missing", why=f"create it again on {CLUSTERS[self.side]}")
         return observed.object
@@ -200,7 +200,7 @@ class ForAddress(AddressStep):
     name_format = "{kind}:target/{address}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "list", "create", "delete")
 
-    def _spec(self, context: Context) -> Manifest | None:
+    def _spec(self, context: Context) -> Object | None:
         """The spec of the object, or None if the load balancer needs none. Each subclass gives its own."""
         raise NotImplementedError
 
@@ -238,7 +238,7 @@ class ServiceAddressPool(ForAddress):
         unread = [(verb, Ref("target", kind, "", "")) for kind in pools.unread_pool_kinds(context, "target") for verb in self.verbs]
         return super().possible_calls(context) if pools.product_of(context, "target") else unread
 
-    def _spec(self, context: Context) -> Manifest | None:
+    def _spec(self, context: Context) -> Object | None:
         product, address = pools.product_of(context, "target"), self._address(context)
         if product is None or pools.product_of(context, "target", address):  # pools must not overlap
             return None
@@ -268,7 +268,7 @@ class AdvertiseAddress(ForAddress):
         kinds = pools.METALLB.advertisement_kinds if pools.product_of(context, "target") == pools.METALLB else ()
         return [(verb, Ref("target", kind, "", "")) for kind in kinds for verb in self.verbs]
 
-    def _spec(self, context: Context) -> Manifest | None:
+    def _spec(self, context: Context) -> Object | None:
         specs = [advertisement.get("spec") or {} for _, advertisement in pools.advertisements_near(context, self._address(context))]
         if not specs or any(not any(map(spec.get, self._CHOOSES)) for spec in specs):
             return None

@@ -15,10 +15,9 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, Side, value_at
 from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import record as answers_record
@@ -41,7 +40,7 @@ _USUAL_WAIT = 10.0
 _RELAY_IS_LISTED, _SHORT_TIMEOUT = 4.5, 0.25
 
 
-@check(scenario="host-not-answering", reads=("source",), sources="facts/kubernetes#requests-through-the-api-server")
+@check(scenario="host-not-answering", reads=("source",), sources="facts/kubernetes#requests-through-the-api-server", settled_by=("time",))
 def hosts_answer_before_the_move(context: Context) -> CheckResult:
     """Records how each host, path and port answers on K3s. None fails, and behind a login or a redirect the app's Service answers too."""
     if probe_checks.is_used(context):
@@ -165,7 +164,7 @@ def differences_since_the_move(context: Context, *, also_on_k3s: bool = True) ->
         return probe_checks.app_answers_publicly(context)
     comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
     on_k3s: list[Place] = []
-    if comparison.inventory.strategy == ROLLING and also_on_k3s:
+    if comparison.inventory.moves_alone and also_on_k3s:
         moved = {name.name for name in look_up(context, [comparison.inventory]) if name.leads_only_to("target")}
         on_k3s = [place for place in comparison.places if place.host is None or place.host.name not in moved]
     if comparison.inventory.adoption is not None:  # K3s relays only the routes that it still had
@@ -206,7 +205,7 @@ def source_answers(context: Context) -> CheckResult:
     places = [place for place in comparison.backends if (before := comparison.before(place)) is None or before.service_is_own]
     own = answers_record.own_pods(context, comparison.inventory, "source") if places else set()
     for service in (place.backend[0] for place in places if place.backend is not None):
-        if own.isdisjoint((service.namespace, pod["metadata"]["name"]) for pod in ready_pods_behind(context, service)):
+        if own.isdisjoint((service.namespace, ObjectMeta(pod).name) for pod in ready_pods_behind(context, service)):
             pods = Ref("source", "Pod", service.namespace, "")
             return not_yet(f"Service {service.name} selects no ready Pod of the app", watch=pods, waits_for="Pods to be ready", cluster="source")
         if not _has_ready_endpoint(context, service):
@@ -218,7 +217,7 @@ def source_answers(context: Context) -> CheckResult:
 def _has_ready_endpoint(context: Context, service: Ref) -> bool:
     """An endpoint that `migrate` has added, which is on the other cluster, does not count."""
     beside = (found for found in context.list("source", "EndpointSlice", service.namespace) if not value_at(found, MADE_BY_FIELD))
-    slices = [found for found in beside if labels_of(found).get("kubernetes.io/service-name") == service.name]
+    slices = [found for found in beside if ObjectMeta(found).labels.get("kubernetes.io/service-name") == service.name]
     return any((end.get("conditions") or {}).get("ready", True) for endpoint_slice in slices for end in endpoint_slice.get("endpoints") or ())
 
 
@@ -234,7 +233,7 @@ def source_answers_publicly(context: Context) -> CheckResult:
         return ready
     requests = [*comparison.at_addresses("source", comparison.places), *comparison.at_services("source", comparison.hidden, own=True)]
     result = compare(comparison, "source-answers-publicly", requests, NOT_SERVED, "source")
-    return _also_through_talos(comparison, result) if result.passes and comparison.inventory.strategy == ROLLING else result
+    return _also_through_talos(comparison, result) if result.passes and comparison.inventory.moves_alone else result
 
 
 def _also_through_talos(comparison: Comparison, on_k3s: CheckResult) -> CheckResult:
@@ -265,7 +264,7 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
     before = comparison.before(first)
     values: dict[str, Any] = {"value": "2xx" if before is None else before.status or before.connection, "cluster": side}
     if first.host is not None:
-        is_direct = side == "target" and comparison.inventory.strategy != ROLLING
+        is_direct = side == "target" and not comparison.inventory.moves_alone
         values |= {"address": comparison.address(first, "target") if is_direct else comparison.inventory.address_of(first.host, "source")}
         values |= {"direct": True} if is_direct else {}
         values |= {"path": first.path, "certificate": last_certificate(comparison.context, first, comparison.address(first, side))}

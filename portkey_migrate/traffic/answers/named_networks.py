@@ -81,6 +81,7 @@ def explain_refusal(before: int, now: int, context: Context, side: str = "target
     real_case="test_other_networks.py::test_settings_that_name_the_networks_of_k3s",
     needs_target=False,
     sources="facts/kubernetes#connections-between-clusters",
+    settled_by=("time",),
 )
 def app_trusts_the_new_proxies(context: Context) -> CheckResult:
     """No setting of the app, such as its trusted proxies, names the Pod or Service network of K3s without that of Talos."""
@@ -125,7 +126,7 @@ def _refused_proxies(context: Context, settings: Sequence[Setting], pods: Networ
     named = [str(network) for setting in settings for network in pods.missed_by(setting.ranges)]
     what = f"the trusted proxies in {listed([*map(str, settings)])} include Pods of K3s ({listed([*dict.fromkeys(named)])}), and not all of Talos"
     remedies = dict.fromkeys(remedy_for(setting.place, pods.of_talos) for setting in settings)
-    if context.plan.all_at_once is None and context.has_target:
+    if context.can_ask_talos:
         return block(what, remedies, cluster="both")
     # Some apps serve a proxy that they do not trust, so the evening need not fail.
     return report(context, "trusted-proxies", [setting.container for setting in settings], what, remedies, cluster="both")

@@ -19,9 +19,9 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, Side, value_
 from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, CLOSED, GREETS, WAITS, Answer
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
-from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, ROLLING
+from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.network_policies import applies_to, restricts_callers
 from portkey_migrate.inspection.network.route_addresses import TRAEFIK
 from portkey_migrate.inspection.nodes.k3s_servers import is_server
@@ -313,14 +313,14 @@ def _may_be_kept_out(context: Context, side: Side, pod: Pod, answer: PodAnswer) 
     if side != "source" or not answer.is_refused:
         return False
     policies = context.list(side, "NetworkPolicy", namespace)
-    if not any(restricts_callers(policy) and applies_to(policy, labels_of(pod)) for policy in policies):
+    if not any(restricts_callers(policy) and applies_to(policy, ObjectMeta(pod).labels) for policy in policies):
         return False
-    servers = {node["metadata"]["name"] for node in context.list(side, "Node") if is_server(node)}
+    servers = {ObjectMeta(node).name for node in context.list(side, "Node") if is_server(node)}
     return servers != {value_at(pod, "spec.nodeName")}  # a Pod always admits its own node
 
 
 def _name(pod: Pod) -> tuple[str, str]:
-    return str(value_at(pod, "metadata.namespace") or ""), pod["metadata"]["name"]
+    return str(value_at(pod, "metadata.namespace") or ""), ObjectMeta(pod).name
 
 
 @dataclass
@@ -367,7 +367,7 @@ class Comparison:
                 # Another Service need not get an address on Talos: its clients go on using K3s.
                 remedy = f"give its {'load balancer' if moves else 'ingress controller or Gateway'} on {CLUSTERS[side]} an address"
                 # While K3s runs, users can go on reaching a host there. A controller on the nodes' own network publishes no address.
-                severity = Severity.NOTICE if self.inventory.strategy == ROLLING and not moves else Severity.DOWN
+                severity = Severity.NOTICE if self.inventory.moves_alone and not moves else Severity.DOWN
                 missing = Difference(severity, f"{place.label} on {CLUSTERS[side]}", "an answer", "no address to ask", remedy)
                 requests.append(Request(f"{side} {place.key}", place.label, partial(list, [missing])))
         return requests
@@ -389,7 +389,7 @@ class Comparison:
     def _to_another_computer(self, place: Place, side: Side, address: str, before: Answer, *, has_https: bool) -> Request:
         """Such a computer goes off and on whatever a move does. So if its answer differs from the record, the one through K3s decides."""
         of_k3s = ""
-        if side == "target" and self.inventory.strategy == ROLLING and "source" in self.context.sides:
+        if side == "target" and self.inventory.moves_alone and "source" in self.context.sides:
             with suppress(Unreachable):
                 of_k3s = address_of(self.context, self.inventory, place, "source")
         # In a downtime, an open port is not watched for a greeting that it has not given before.

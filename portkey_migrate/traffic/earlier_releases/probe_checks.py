@@ -16,7 +16,6 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, of_app
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import Host, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.traffic.earlier_releases.names import PROBE, PROBE_PATH, key_path, key_url
@@ -65,7 +64,7 @@ _KNOWN_KEY = "probe-key"
 
 def is_used(context: Context) -> bool:
     inventory = inventory_of(context)
-    return inventory.strategy == ROLLING and not inventory.has_relays
+    return inventory.moves_alone and not inventory.has_relays
 
 
 def of_all_hosts(ask: Callable[[Context, str, Host], CheckResult]) -> Callable[[Context], CheckResult]:
@@ -162,7 +161,7 @@ def app_answers_publicly(context: Context, address: str, host: Host) -> CheckRes
 def source_answers_publicly(context: Context, address: str, host: Host) -> CheckResult:
     """Users who connect to the source's address get 2xx from the source, on each host."""
     values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the source", "cluster": "source"}
-    moved_alone = context.app is None or context.app.strategy == ROLLING  # else Talos has ended
+    moved_alone = context.app is None or context.app.moves_alone  # else Talos has ended
     is_off = getattr(context.systems.get("target"), "has_ended", False)  # then only the source can answer
     key = _key(context, host) if moved_alone and not is_off else ""
     if key:

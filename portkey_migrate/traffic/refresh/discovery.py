@@ -13,8 +13,8 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Fields, Observati
 from portkey_migrate.core.model.relays import ACTIVE, OF_ONE_POD, OTHER_SIDE, STANDBY, AppStandIn, Relay, RelayPort
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import labels_of
-from portkey_migrate.inspection.network.network_policies import Manifest, applies_to, digest_of_rules, rules_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
+from portkey_migrate.inspection.network.network_policies import applies_to, digest_of_rules, rules_of
 from portkey_migrate.traffic.recipe import TIME_TO_LIVE
 from portkey_migrate.traffic.refresh.steps import COST, Renew, StartNewPods, Update
 from portkey_migrate.traffic.relays.checks import selected_members
@@ -92,15 +92,15 @@ def _left_to_the_owner(relay: Relay, serves: Side, inventory: AppInventory, cont
             what = f"{member.name} has {pods} replicas on {CLUSTERS[serves]}, and relays for {member.replicas}"
             yield Outdated(f"{what}. Scale it back, or roll back `--to planned` and move it again")
     for service in (service for service in context.list(serves, "Service", relay.namespace) if service_selects(service, relay.labels)):
-        other = find(ref := Ref(OTHER_SIDE[serves], "Service", relay.namespace, service["metadata"]["name"]), context)
-        if RELAY_LABEL not in labels_of(service) and caller_ports(unflatten(udp.restored(other))) != caller_ports(service):
+        other = find(ref := Ref(OTHER_SIDE[serves], "Service", relay.namespace, ObjectMeta(service).name), context)
+        if RELAY_LABEL not in ObjectMeta(service).labels and caller_ports(unflatten(udp.restored(other))) != caller_ports(service):
             yield Outdated(f"{ref} lacks the ports that it has on {CLUSTERS[serves]}. Change it if callers need them", is_wrong=False)
 
 
 def changed_policies(relays: Sequence[Relay], near: str, states: States, context: Context) -> Iterator[Outdated]:
     """The policies of the relay's cluster decide who passes it. One stays if the owner has adjusted it there, or if it guards other Pods."""
     sides = near, OTHER_SIDE[near]
-    places = {(relay.namespace, policy["metadata"]["name"]) for relay in relays for side in sides for policy in policies_for(context, side, relay)}
+    places = {(relay.namespace, ObjectMeta(policy).name) for relay in relays for side in sides for policy in policies_for(context, side, relay)}
     for ref in (Ref(near, "NetworkPolicy", *place) for place in sorted(places)):
         copy, original = (find(replace(ref, system=side), context) for side in sides)
         now, copied = [digest_of_rules(policy) if policy else "" for policy in (copy, original)], value_at(copy, COPIED_RULES_FIELD)
@@ -112,7 +112,7 @@ def changed_policies(relays: Sequence[Relay], near: str, states: States, context
         text = f"NetworkPolicy {ref.namespace}/{ref.name} on {CLUSTERS[near]} is not as on {CLUSTERS[sides[1]]}"
         others = (pod for pod in context.list(near, "Pod", ref.namespace) if not value_at(pod, MADE_BY_FIELD) and not is_finished(pod))
         misses_relay = states and original and not any(applies_to(original, relay.labels) for relay in relays)  # whose labels are recorded
-        if not is_copy or misses_relay or any(policy and applies_to(policy, labels_of(pod)) for pod in others for policy in (copy, original)):
+        if not is_copy or misses_relay or any(policy and applies_to(policy, ObjectMeta(pod).labels) for pod in others for policy in (copy, original)):
             yield Outdated(f"{text}, and may differ on purpose. Change it there yourself", is_wrong=now[0] in (copied, then[0]))
         elif copy is None and near == "target":
             yield Outdated(text, [StandInCopy(ref.kind, ref.namespace, ref.name)])
@@ -121,10 +121,10 @@ def changed_policies(relays: Sequence[Relay], near: str, states: States, context
             yield Outdated(text, [Update(ref, fields, creates=copy is None)])
 
 
-def _has_ports_and_labels(template: Manifest, relay: Relay) -> bool:
+def _has_ports_and_labels(template: Object, relay: Relay) -> bool:
     ports = {(port["containerPort"], port.get("name", "")) for port in template["spec"]["containers"][0].get("ports") or ()}
-    labels = {key: value for key, value in labels_of(template).items() if key not in (RELAY_LABEL, RELAY_STATE_LABEL)}
-    wanted = {(port.number, port.name) for port in relay.ports}, {} if labels_of(template)[RELAY_STATE_LABEL] == STANDBY else relay.labels
+    labels = {key: value for key, value in ObjectMeta(template).labels.items() if key not in (RELAY_LABEL, RELAY_STATE_LABEL)}
+    wanted = {(port.number, port.name) for port in relay.ports}, {} if ObjectMeta(template).labels[RELAY_STATE_LABEL] == STANDBY else relay.labels
     return (ports, labels) == wanted and template["spec"].get("subdomain", "") == relay.subdomain
 
 
@@ -133,9 +133,9 @@ def _unused_relays(stand_in: AppStandIn, context: Context) -> Iterator[Outdated]
     used = context.remembered("relays in use", lambda: {(relay.namespace, relay.name) for app in read_stand_ins(context) for relay in app.relays})
     for ref in (ref for ref in stand_in.objects if ref.kind == "Service"):
         for found in context.list("target", "ReplicaSet", ref.namespace):
-            name = labels_of(found).get(RELAY_LABEL, "")
+            name = ObjectMeta(found).labels.get(RELAY_LABEL, "")
             is_used = not name or (ref.namespace, name) in used or find(replace(ref, name=to_name(name)), context)
-            if not is_used and service_selects(find(ref, context) or {}, labels_of(found["spec"]["template"])):
+            if not is_used and service_selects(find(ref, context) or {}, ObjectMeta(found["spec"]["template"]).labels):
                 parts = [replace(ref, kind=kind, name=relay_name(name)) for kind in ("ReplicaSet", "Secret", "NetworkPolicy")]
                 parts += [Ref("source", kind, ref.namespace, to_name(name)) for kind in ("Service", "NetworkPolicy")]
                 yield Outdated(f"{parts[0]} stands for no workload any more", [Update(part, None) for part in parts])
@@ -155,7 +155,7 @@ def _with_ports(relay: Relay, side: Side, inventory: AppInventory, context: Cont
     """With the ports that the workload has got on either cluster, as the Services of `side` ask for them. A name keeps its number."""
     ports = [*relay.ports]
     for cluster in SIDES:
-        services = (service for service in context.list(cluster, "Service", relay.namespace) if RELAY_LABEL not in labels_of(service))
+        services = (service for service in context.list(cluster, "Service", relay.namespace) if RELAY_LABEL not in ObjectMeta(service).labels)
         selecting = [service for service in services if service_selects(service, relay.labels)]
         for member, found in selected_members(relay, cluster, inventory, context)[:1]:
             for port in (current := ports_of(pod_spec(member.kind, found), selecting)):
@@ -222,7 +222,7 @@ def of_pods(secret: Step, workload: MakeRelay | MakeEntrance, context: Context) 
         yield Outdated(f"{ref} {problem or 'has other settings than a new one'}", steps, is_wrong=bool(problem))
 
 
-def has_kept_old_pods(replica_set: Manifest, pods: Sequence[Manifest]) -> bool:
+def has_kept_old_pods(replica_set: Object, pods: Sequence[Object]) -> bool:
     """Whether a ReplicaSet has ended new Pods in place of old ones, which still run with an earlier configuration."""
     staying = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
     new = [pod for pod in staying if value_at(pod, COST) == value_at(replica_set, f"spec.template.{COST}")]
@@ -232,11 +232,11 @@ def has_kept_old_pods(replica_set: Manifest, pods: Sequence[Manifest]) -> bool:
 def _replacement(workload: MakeRelay | MakeEntrance, template: Fields, pod: Fields, pods: int, context: Context) -> Iterator[Step]:
     """A Deployment replaces its Pods itself. A ReplicaSet grows by the new Pods, and shrinks by the old ones."""
     ref, relay = workload.ref(context), workload.relay if isinstance(workload, MakeRelay) else None
-    old = [pod["metadata"]["name"] for pod in own_pods(context, ref) if "deletionTimestamp" not in pod["metadata"]]
-    labels = {key: None for key in labels_of(template) if key not in (RELAY_LABEL, RELAY_STATE_LABEL)}
+    old = [ObjectMeta(pod).name for pod in own_pods(context, ref) if "deletionTimestamp" not in pod["metadata"]]
+    labels = {key: None for key in ObjectMeta(template).labels if key not in (RELAY_LABEL, RELAY_STATE_LABEL)}
     fields: dict[str, object] = {f"spec.template.{COST}": str(int(value_at(template, COST) or 0) + 1)}
     fields |= {REPLICAS: len(old) + pods} if relay and pods else {}
-    active = relay if labels_of(template).get(RELAY_STATE_LABEL) == ACTIVE else None
+    active = relay if ObjectMeta(template).labels.get(RELAY_STATE_LABEL) == ACTIVE else None
     fields |= flatten({**labels, **active.labels}, "spec.template.metadata.labels") if active else {}
     spec = {f"spec.template.spec.{key}": pod.get(key) for key in ("containers", "securityContext", "hostname", "subdomain")}
     yield StartNewPods(ref, fields, pods=pods, template=spec)

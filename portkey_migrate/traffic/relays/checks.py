@@ -14,7 +14,7 @@ from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, R
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.network.network_policies import Manifest
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.plugins import may_have_cilium
 from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance, MakeEntranceSecret, node_ports_of
@@ -91,7 +91,7 @@ def _why_unreached(context: Context, relay: Relay) -> str:
     return ""
 
 
-def selected_members(relay: Relay, side: Side, inventory: AppInventory, context: Context) -> list[tuple[Member, Manifest]]:
+def selected_members(relay: Relay, side: Side, inventory: AppInventory, context: Context) -> list[tuple[Member, Object]]:
     """The workloads to which `pm-to` leads, as a cluster has them now."""
     selector = {key: value for key, value in relay.selector.items() if key not in OF_ONE_POD}.items()
     members = (member for member in inventory.members if member.namespace == relay.namespace and workload_kind(member.kind).template)

@@ -15,8 +15,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import AppInventory, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.inspection.assignment.objects import labels_of
-from portkey_migrate.inspection.network.network_policies import Manifest
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.workloads.in_containers import exec_in
 from portkey_migrate.traffic.relays.discovery import service_selects
 
@@ -61,7 +60,7 @@ def _with_retry_after(pause: CheckResult, seconds: float) -> CheckResult:
     return pause.changed(values={**pause.values, RETRY_AFTER: seconds})
 
 
-def _compare_tables(side: Side, agents: Sequence[Manifest], context: Context, *, gives_up: bool) -> CheckResult:
+def _compare_tables(side: Side, agents: Sequence[Object], context: Context, *, gives_up: bool) -> CheckResult:
     tables = context.in_parallel([partial(_read_table, side, agent, context) for agent in agents])
     lag = next(_lags(side, agents, tables, inventory_of(context), context), "")
     if not lag:
@@ -71,24 +70,24 @@ def _compare_tables(side: Side, agents: Sequence[Manifest], context: Context, *,
     return not_yet(lag, None, "Cilium to follow", **{RETRY_AFTER: _NEXT_LOOK})
 
 
-def _agents(side: Side, context: Context) -> list[Manifest]:
+def _agents(side: Side, context: Context) -> list[Object]:
     name = f"agents of Cilium on the {side} {context.key}"
     if name not in context.observations:
         if context.rolling_back:  # a cluster that does not answer is asked only once
             context.observations[name] = []
-        agents: list[Manifest] = []
+        agents: list[Object] = []
         daemon_sets = [found for found in context.list(side, "DaemonSet") if _has_agent(found["spec"]["template"])]
-        for namespace in {found["metadata"]["namespace"] for found in daemon_sets}:
+        for namespace in {ObjectMeta(found).namespace for found in daemon_sets}:
             agents += filter(_has_agent, context.list(side, "Pod", namespace))
         context.observations[name] = agents
     return list(context.observations[name])
 
 
-def _has_agent(pod: Manifest) -> bool:
+def _has_agent(pod: Object) -> bool:
     return any(container.get("name") == _AGENT for container in value_at(pod, "spec.containers") or ())
 
 
-def _read_table(side: Side, agent: Manifest, context: Context) -> Table:
+def _read_table(side: Side, agent: Object, context: Context) -> Table:
     """Empty if it cannot be read. An agent on a lost node is not asked, because each try would prolong the downtime."""
     if not is_ready(agent):
         return {}
@@ -107,29 +106,29 @@ def _address(entry: str) -> str:
     return entry.partition(" ")[0].rpartition(":")[0].strip("[]")
 
 
-def _lags(side: Side, agents: Sequence[Manifest], tables: Sequence[Table], inventory: AppInventory, context: Context) -> Iterator[str]:
+def _lags(side: Side, agents: Sequence[Object], tables: Sequence[Table], inventory: AppInventory, context: Context) -> Iterator[str]:
     for service in _services(side, inventory, context):
-        pods = context.list(side, "Pod", service["metadata"]["namespace"])
+        pods = context.list(side, "Pod", ObjectMeta(service).namespace)
         for agent, table in zip(agents, tables, strict=True):
             backends = table.get(service["spec"].get("clusterIP"))
             if backends is not None and not _is_applied(service, backends, pods, inventory):
-                yield f"Cilium on {agent['spec']['nodeName']} has not applied the switch of Service {service['metadata']['name']}"
+                yield f"Cilium on {agent['spec']['nodeName']} has not applied the switch of Service {ObjectMeta(service).name}"
 
 
-def _services(side: Side, inventory: AppInventory, context: Context) -> Iterator[Manifest]:
+def _services(side: Side, inventory: AppInventory, context: Context) -> Iterator[Object]:
     """The Services that a move switches."""
     names = {*inventory.owned, *inventory.shared, *(f"Service/{relay.namespace}/{to_name(relay.name)}" for relay in inventory.relays)}
     for namespace in sorted({relay.namespace for relay in inventory.relays}):
         for service in context.list(side, "Service", namespace):
-            if f"Service/{namespace}/{service['metadata']['name']}" in names and service["spec"].get("selector"):
+            if f"Service/{namespace}/{ObjectMeta(service).name}" in names and service["spec"].get("selector"):
                 yield service
 
 
-def _is_applied(service: Manifest, backends: set[str], pods: Sequence[Manifest], inventory: AppInventory) -> bool:
+def _is_applied(service: Object, backends: set[str], pods: Sequence[Object], inventory: AppInventory) -> bool:
     """Whether a node leads a Service to no Pod that has left it, and an open `pm-to` to some Pod. A bridge leads to relays that are not selected."""
-    bridged = [relay.name for relay in inventory.relays if service["metadata"]["name"] in relay.bridged_services]
-    selected = [pod for pod in pods if service_selects(service, labels_of(pod)) or labels_of(pod).get(RELAY_LABEL) in bridged]
+    bridged = [relay.name for relay in inventory.relays if ObjectMeta(service).name in relay.bridged_services]
+    selected = [pod for pod in pods if service_selects(service, ObjectMeta(pod).labels) or ObjectMeta(pod).labels.get(RELAY_LABEL) in bridged]
     wanted = {value_at(pod, "status.podIP") for pod in selected}
     others = {value_at(pod, "status.podIP") for pod in pods} - wanted
-    needs_a_pod = RELAY_LABEL in labels_of(service) and any(map(is_ready, selected))
+    needs_a_pod = RELAY_LABEL in ObjectMeta(service).labels and any(map(is_ready, selected))
     return backends.isdisjoint(others) and not (needs_a_pod and backends.isdisjoint(wanted))

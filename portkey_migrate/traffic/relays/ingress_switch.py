@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import AppInventory, Change, Host, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import TRAEFIK, is_service_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.answers.asking import Place, ask
@@ -77,7 +77,7 @@ class AwaitTraefik(Settle):
     def _has_connected(self, address: str, context: Context) -> bool:
         port, path = haproxy.status_port(self.relay.port_numbers), f"{haproxy.CALLERS}{address}"
         ask_relay = partial(kube_of(context, self.side).proxy, namespace=self.relay.namespace, port=port, path=path, timeout=_PATIENCE)
-        return any(ask_relay(pod=pod["metadata"]["name"])["status"] == haproxy.HAS_CALLED for pod in relay_pods(context, self.side, self.relay))
+        return any(ask_relay(pod=ObjectMeta(pod).name)["status"] == haproxy.HAS_CALLED for pod in relay_pods(context, self.side, self.relay))
 
 
 def _addresses_of_traefik(context: Context) -> set[str]:
@@ -88,7 +88,7 @@ def _addresses_of_traefik(context: Context) -> set[str]:
             address
             for service in context.list("source", "Service")
             if is_service_of(service, TRAEFIK)
-            for pod in context.list("source", "Pod", service["metadata"]["namespace"])
-            if service_selects(service, labels_of(pod)) and not is_finished(pod) and (address := value_at(pod, "status.podIP"))
+            for pod in context.list("source", "Pod", ObjectMeta(service).namespace)
+            if service_selects(service, ObjectMeta(pod).labels) and not is_finished(pod) and (address := value_at(pod, "status.podIP"))
         }
     return set(context.observations[name])

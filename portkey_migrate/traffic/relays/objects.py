@@ -28,7 +28,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, NodeInventory, Ref, escape_key, value_at
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
 from portkey_migrate.core.text import digest_of
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
 from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.traffic.relays import haproxy
@@ -165,7 +165,9 @@ def relay_pods(context: Context, side: str, relay: Relay) -> list[Mapping[str, A
 def own_pods(context: Context, workload: Ref) -> list[Mapping[str, Any]]:
     """Those of an entrance or a relay."""
     label = (ENTRANCE_LABEL, "true") if workload.name == ENTRANCE else (RELAY_LABEL, workload.name.removeprefix(relay_name("")))
-    return [pod for pod in context.list(workload.system, "Pod", workload.namespace) if label in labels_of(pod).items() and not is_finished(pod)]
+    return [
+        pod for pod in context.list(workload.system, "Pod", workload.namespace) if label in ObjectMeta(pod).labels.items() and not is_finished(pod)
+    ]
 
 
 def entrance_addresses(context: Context, side: str) -> list[str]:

@@ -16,8 +16,8 @@ from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, S
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.steps import Step
-from portkey_migrate.inspection.assignment.objects import labels_of
-from portkey_migrate.inspection.network.network_policies import Manifest, applies_to, is_other_policy, policies_of, restricts_callers
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
+from portkey_migrate.inspection.network.network_policies import applies_to, is_other_policy, policies_of, restricts_callers
 from portkey_migrate.inspection.network.plugins import UNSEEN_BY_CILIUM, may_have_cilium
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce, node_ports_of
 from portkey_migrate.traffic.relays.objects import entrance_addresses
@@ -26,10 +26,10 @@ from portkey_migrate.traffic.relays.steps import OfRelay
 COPY_POLICY, EXPORT_POLICY = "pm-copy", "pm-export"
 
 
-def policies_for(context: Context, side: str, relay: Relay) -> list[Manifest]:
+def policies_for(context: Context, side: str, relay: Relay) -> list[Object]:
     """The owner's policies that select a workload. Git can give Talos other ones than K3s has."""
     policies = context.list(side, "NetworkPolicy", relay.namespace)
-    return [policy for policy in policies if RELAY_LABEL not in labels_of(policy) and applies_to(policy, relay.labels)]
+    return [policy for policy in policies if RELAY_LABEL not in ObjectMeta(policy).labels and applies_to(policy, relay.labels)]
 
 
 class Policy(OfRelay, MakeOnce):
@@ -44,23 +44,23 @@ class Policy(OfRelay, MakeOnce):
     def is_needed(self, context: Context) -> bool:
         return bool(self._guards(context))
 
-    def _guards(self, context: Context) -> list[Manifest]:
+    def _guards(self, context: Context) -> list[Object]:
         """The policies by which this cluster admits only some callers to the workload."""
         return [policy for policy in policies_for(context, self.side, self.relay) if restricts_callers(policy)]
 
-    def _of_plugins(self, context: Context) -> list[Manifest]:
+    def _of_plugins(self, context: Context) -> list[Object]:
         inventories = [context.inventory] if context.inventory is not None else begun_apps(context)
         own = (inventory for inventory in inventories if any(relay.name == self.relay.name for relay in inventory.relays))
         return [policy for app in own for key, policy in plugin_policies(app, context).items() if key.namespace == self.relay.namespace]
 
-    def _fields(self, owners: Sequence[Manifest], selector: Manifest, **rules: Sequence[Manifest]) -> Fields:
+    def _fields(self, owners: Sequence[Object], selector: Object, **rules: Sequence[Object]) -> Fields:
         """Kubernetes deletes it with the last of its owners. Alone, it would shut out the callers of an app that is open again."""
         names = ({key: owner["metadata"][key] for key in ("name", "uid")} for owner in owners)
         references = [{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", **name} for name in names]
         spec = {"podSelector": selector, "policyTypes": [*map(str.title, rules)], **{key: found for key, found in rules.items() if found}}
         return {"metadata.labels": {RELAY_LABEL: self.relay.name}, **({OWNERS: references} if references else {}), "spec": spec}
 
-    def _from_entrance(self) -> list[Manifest]:
+    def _from_entrance(self) -> list[Object]:
         entrance = {
             "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": ENTRANCE}},
             "podSelector": {"matchLabels": {ENTRANCE_LABEL: "true"}},
@@ -119,14 +119,14 @@ class MakeStandbyPolicy(Policy):
         return any("ingress" in str([policy.get("spec"), policy.get("specs")]).lower() for policy in self._of_plugins(context))
 
 
-def _tcp(ports: Iterable[int | str]) -> list[Manifest]:
+def _tcp(ports: Iterable[int | str]) -> list[Object]:
     return [{"protocol": "TCP", "port": port} for port in ports]
 
 
-def plugin_policies(inventory: AppInventory, context: Context) -> dict[ObjectKey, Manifest]:
+def plugin_policies(inventory: AppInventory, context: Context) -> dict[ObjectKey, Object]:
     """The app's policies of a network plugin, as K3s has them now."""
     keys = (ObjectKey(*place) for place in policies_of(inventory) if is_other_policy(place[0]))
-    return {key: policy for key in keys for policy in context.list("source", key.kind, key.namespace) if policy["metadata"]["name"] == key.name}
+    return {key: policy for key in keys for policy in context.list("source", key.kind, key.namespace) if ObjectMeta(policy).name == key.name}
 
 
 class MakeCopyPolicy(MakeOnce):

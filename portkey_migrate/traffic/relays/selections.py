@@ -13,7 +13,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, v
 from portkey_migrate.core.model.relays import ACTIVE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.traffic.relays.cilium_rules import once_cilium_follows
 from portkey_migrate.traffic.relays.discovery import service_selects
 from portkey_migrate.traffic.relays.steps import ONLY_RELAYS, has_switched
@@ -43,7 +43,7 @@ class SelectOnlyApp(_OfService):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None:
             return None
-        labels = [labels_of(pod) for pod in context.list(self.side, "Pod", self.namespace) if not is_finished(pod)]
+        labels = [ObjectMeta(pod).labels for pod in context.list(self.side, "Pod", self.namespace) if not is_finished(pod)]
         selected = [of_pod for of_pod in labels if service_selects(observed.object, of_pod)]
         for key in (key for key in _REVISIONS if not any(key in relay.labels for relay in inventory_of(context).relays)):
             if len(revisions := {of_pod.get(key) for of_pod in selected}) == 1 and None not in revisions:

@@ -14,10 +14,9 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Ref
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.placement import places_of
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -31,7 +30,7 @@ _WITHOUT_RELAYS = "the move has no relays"
 
 
 def _has_stand_ins(context: Context) -> bool:
-    return inventory_of(context).has_relays and inventory_of(context).strategy == ROLLING
+    return inventory_of(context).has_relays and inventory_of(context).moves_alone
 
 
 def _of_others(context: Context) -> Sequence[AppStandIn]:
@@ -149,4 +148,4 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
 
 
 def _ready_relays(context: Context) -> set[tuple[str, str | None]]:
-    return {(pod["metadata"]["namespace"], labels_of(pod).get(RELAY_LABEL)) for pod in context.list("target", "Pod") if is_ready(pod)}
+    return {(ObjectMeta(pod).namespace, ObjectMeta(pod).labels.get(RELAY_LABEL)) for pod in context.list("target", "Pod") if is_ready(pod)}

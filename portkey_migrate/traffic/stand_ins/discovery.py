@@ -20,7 +20,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import labels_of
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.cluster_networks import networks_of_nodes
 from portkey_migrate.inspection.network.network_policies import applies_to, is_other_policy, namespace_keys
@@ -103,8 +103,8 @@ def _problems(objects: Sequence[Ref], of_app: Sequence[ObjectKey], assignment: A
             yield f"its Service {ref.name} leads to an address of the Pod network, which any Pod of Talos can have"
         if ref.kind == "NetworkPolicy" and found is None:
             policy = assignment.objects[ObjectKey(ref.kind, ref.namespace, ref.name)]
-            pods = (pod for pod in context.list("target", "Pod") if pod["metadata"]["namespace"] == ref.namespace and not is_relay(pod))
-            if any(applies_to(policy, labels_of(pod)) for pod in pods):
+            pods = (pod for pod in context.list("target", "Pod") if ObjectMeta(pod).namespace == ref.namespace and not is_relay(pod))
+            if any(applies_to(policy, ObjectMeta(pod).labels) for pod in pods):
                 yield f"its NetworkPolicy {ref.name} would also apply to Pods that Talos has in namespace {ref.namespace}"
 
 
@@ -118,13 +118,13 @@ def _unlabelled_namespaces(context: Context) -> list[str]:
     assignment = read_assignment(context)
     keys = {key for policy in assignment.index.of_kind("NetworkPolicy") for key in namespace_keys(assignment.objects[policy])}
     keys.discard("kubernetes.io/metadata.name")
-    wanted = {key.name: keys.intersection(labels_of(assignment.objects[key])) for key in assignment.index.of_kind("Namespace")}
+    wanted = {key.name: keys.intersection(ObjectMeta(assignment.objects[key]).labels) for key in assignment.index.of_kind("Namespace")}
     found = {name: context.get(Ref("target", "Namespace", "", name)).object for name, labels in wanted.items() if labels}
-    return [name for name, namespace in found.items() if namespace is not None and wanted[name].difference(labels_of(namespace))]
+    return [name for name, namespace in found.items() if namespace is not None and wanted[name].difference(ObjectMeta(namespace).labels)]
 
 
 def find(ref: Ref, context: Context) -> Mapping[str, Any] | None:
     def by_place() -> dict[tuple[str, str], Mapping[str, Any]]:
-        return {(found["metadata"]["namespace"], found["metadata"]["name"]): found for found in context.list(ref.system, ref.kind)}
+        return {(ObjectMeta(found).namespace, ObjectMeta(found).name): found for found in context.list(ref.system, ref.kind)}
 
     return context.remembered(f"{ref.system} {ref.kind} by place", by_place).get((ref.namespace, ref.name))

@@ -18,8 +18,8 @@ from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import UDP
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.nodes.k3s_servers import address_of
-from portkey_migrate.traffic.addresses.pools import Manifest
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce
 
 #: Of a Service that forwards: its own traffic policy and the targets of its UDP ports, as JSON.
@@ -30,11 +30,11 @@ _POLICY = "spec.externalTrafficPolicy"
 _NODE_PORTS = range(30500, 32500)
 
 
-def _udp_ports(service: Manifest | None) -> list[Manifest]:
+def _udp_ports(service: Object | None) -> list[Object]:
     return [port for port in value_at(service, "spec.ports") or () if port.get("protocol") == UDP]
 
 
-def endpoints_on(context: Context, side: str) -> list[Manifest]:
+def endpoints_on(context: Context, side: str) -> list[Object]:
     """One node, because nothing would take a second one out of the slice while it is off."""
     return [{"addresses": [_lasting_node(context, side)], "conditions": {"ready": True}}]
 
@@ -61,7 +61,7 @@ class _OfService(Step):
         return Ref(self.side, "Service", self.namespace, self.service)
 
 
-def _existing(ref: Ref, context: Context) -> Manifest:
+def _existing(ref: Ref, context: Context) -> Object:
     if (found := context.get(ref).object) is None:
         raise Blocked(f"{ref} was deleted", hint=back_to_planned(context.subject))
     return found
@@ -159,13 +159,13 @@ class RestoreUdp(DivertUdp):
         return restored(context.get(self.ref(context)).object)
 
 
-def diverted(service: Manifest | None) -> Fields:
+def diverted(service: Object | None) -> Fields:
     """The fields of a Service while it forwards."""
     ports = [{**port, "targetPort": _NO_POD} if port.get("protocol") == UDP else port for port in value_at(service, "spec.ports") or ()]
     return {"spec.ports": ports, _POLICY: value_at(service, _POLICY) and "Cluster"}
 
 
-def restored(service: Manifest | None) -> Fields:
+def restored(service: Object | None) -> Fields:
     """The same fields, with its own values."""
     own = json.loads(value_at(service, OWN_TARGETS) or "{}")
     ports = []

@@ -21,9 +21,9 @@ from portkey_migrate.commands.session.doctor import Examination, Finding, first_
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Task
+from portkey_migrate.core.model.known_products import VERSIONS
 from portkey_migrate.core.model.results import block, ok, warn
 from portkey_migrate.core.model.tasks import Commands
-from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.model.ways import VolumeSettings
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.systems.settings import Settings

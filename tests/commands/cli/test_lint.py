@@ -5,7 +5,7 @@ import json
 import pytest
 
 from portkey_migrate.core.model import API_VERSION
-from portkey_migrate.core.model.versions import VERSIONS
+from portkey_migrate.core.model.known_products import VERSIONS
 
 
 @pytest.mark.parametrize(

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from portkey_migrate.commands.rehearsal import sampling
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
 from tests.long import crash_suite
+from tests.support.samples import sample_from_environment
 
 METHODS = {"app/vaultwarden": "handover", "app/speedtest": "stateless"}
 NUMBERS = range(100)
@@ -47,6 +47,6 @@ def test_sample_of_the_crash_tests_contains_each_kind_of_trial() -> None:
 
 def test_sample_is_chosen_with_an_environment_variable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SAMPLE", raising=False)  # CI sets it
-    assert sampling.sample_from_environment().is_complete
+    assert sample_from_environment().is_complete
     monkeypatch.setenv("SAMPLE", "2026-12-17")
-    assert sampling.sample_from_environment() == Sample("2026-12-17")
+    assert sample_from_environment() == Sample("2026-12-17")

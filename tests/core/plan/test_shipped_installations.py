@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.core.model.versions import VERSIONS
+from portkey_migrate.core.model.known_products import VERSIONS
 from portkey_migrate.systems import helm
 
 

@@ -120,3 +120,33 @@ def test_trusted_proxies(home_with, monkeypatch):
     # The releases have given Talos other networks than those of K3s.
     (home.folder / PLAN).write_text(home.read(PLAN).replace(": 10.42.0.0/16", ": 10.244.0.0/16").replace(": 10.43.0.0/16", ": 10.96.0.0/12"))
     compare_editions("proxies", home)
+
+
+# ---- What the preflight of the whole plan finds in the machines ----
+
+
+def answer_as_a_board(machine, line):
+    return "bios\naarch64\n\nRaspberry Pi 4 Model B Rev 1.4\n" if machine == "porch" and "SecureBoot" in line else None
+
+
+def run_kured_without_its_task(home):
+    home.k3s.put(workload("DaemonSet/kube-system/kured", image="ghcr.io/kubereboot/kured:1.17.0"))
+    for file in home.folder.glob("phases/[0-9]*"):
+        file.write_text(re.sub(r"(?m)^.*task: pause-k3s-reboots.*\n", "", file.read_text()))
+
+
+FAULTS = {
+    "board": lambda home: setattr(home, "ssh", answer_as_a_board),
+    "no ssh": lambda home: setattr(home, "ssh", lambda *_: CommandResult(255, "", "Permission denied (publickey).")),
+    "other card": lambda home: home.edit(PLAN, home.plan.nodes["attic"].mac, "02:00:00:00:00:07"),
+    "other talosctl": lambda home: setattr(home.world.talos, "version", "v1.9.0"),
+    "kured": run_kured_without_its_task,
+}
+
+
+@pytest.mark.parametrize("strategy", ["rolling", "all-at-once"])
+@pytest.mark.parametrize("fault", FAULTS)
+def test_fault_of_a_machine(home_with, fault, strategy):
+    home = home_with("three-machines", *NOTES, all_at_once=strategy == "all-at-once")
+    FAULTS[fault](home)
+    compare_editions(f"{fault} {strategy}", home)

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from portkey_migrate.commands.rehearsal import sampling
 from tests.long.mutation import backups, journal, methods, relays, relocations, writers
 from tests.long.mutation.lab_run import LabRun, RunResult
 from tests.long.mutation.mutation import DOWN, Mutation
 from tests.long.mutation.table import NAMES, row
+from tests.support.samples import sample_from_environment
 
 MUTATIONS = [*writers.MUTATIONS, *backups.MUTATIONS, *journal.MUTATIONS, *methods.MUTATIONS, *relays.MUTATIONS, *relocations.MUTATIONS]
-SELECTED = sampling.sample_from_environment().choose(MUTATIONS, 5, "mutation", kind=lambda mutation: mutation.metric.name)
+SELECTED = sample_from_environment().choose(MUTATIONS, 5, "mutation", kind=lambda mutation: mutation.metric.name)
 RUNS = list(dict.fromkeys(mutation.run for mutation in MUTATIONS))
 
 Reference = Callable[[LabRun], RunResult]

@@ -18,7 +18,7 @@ from portkey_migrate.machines.talos.steps import BOOTSTRAP
 from portkey_migrate.moves.control.clusters import Clusters
 from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.kinds import lifecycle
-from portkey_migrate.moves.readiness.blockers import stranded_apps
+from portkey_migrate.moves.readiness.look_ahead import LookAhead
 from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.systems.kube import api
 from portkey_migrate.systems.settings import KubeContext, load_settings
@@ -88,7 +88,7 @@ class Computer:
             connections = connections.with_journal(journal, session.Options())
             journal.seed(plan, lifecycle)
             clusters = Clusters(plan, journal, ports, connections.connect, lambda _: None)
-            return do(Transitions(Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps), lambda _: None))
+            return do(Transitions(Subjects(plan, journal, clusters, ports, look_ahead=LookAhead), lambda _: None))
         except Killed:
             return None
         except MigrateError as error:

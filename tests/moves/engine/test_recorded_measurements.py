@@ -7,6 +7,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+from portkey_migrate.commands.session.preflight import record_written
 from portkey_migrate.commands.session.viewer import Viewer
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal.read import history
@@ -24,9 +25,9 @@ def test_measurement_is_recorded_unless_another_command_runs(tmp_path: Path) -> 
     viewer = Viewer(unused, unused, SimpleNamespace(name="real", ports=ports), unused)  # type: ignore[arg-type] # only the ports are used
     records = [CheckRecord("app/a", name, ok("5 B"), datetime(2026, 11, 24, tzinfo=UTC)) for name in (written.NAME, "claim-is-bound")]
     with Journal.open(state, world="real", clock=ports.clock, ids=ports.ids):
-        viewer.record_written(records, state)
+        record_written(viewer, records, state)
     assert history(state) == []
-    viewer.record_written(records[1:], state)
+    record_written(viewer, records[1:], state)
     assert history(state) == []
-    viewer.record_written(records, state)
+    record_written(viewer, records, state)
     assert [record.check for entry in history(state) for record in entry.check_records] == [written.NAME]

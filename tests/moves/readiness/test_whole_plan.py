@@ -1,13 +1,14 @@
 """When a plan that cannot finish keeps a machine from being converted."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Cluster, Node, Phase, PhaseItem, Plan
+from portkey_migrate.core.model.results import block
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.checks import whole_plan
 
 NODES = {name: Node(name, 100, "controlplane") for name in ("metal0", "metal1")}
 PHASES = tuple(Phase(name, "", ((PhaseItem(f"node/{name}", "joined"),),)) for name in NODES)
@@ -15,12 +16,13 @@ PLAN = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), NODES, {}, {}, PHAS
 
 
 @pytest.fixture
-def context(clusters, monkeypatch):
+def context(clusters):
     """The machines are tested in tests/homes."""
-    monkeypatch.setattr(whole_plan, "obstacles_of_other_machines", lambda _: ())
+    ahead = SimpleNamespace(stranded=dict, obstacles=lambda **_: ())
     context = clusters.context()
     context.plan, context.node = PLAN, NODES["metal0"]
-    context.migration.stranded, context.migration.unassigned = dict, tuple
+    context.migration.ahead = lambda: ahead
+    context.migration.unassigned = tuple
     return context
 
 
@@ -31,7 +33,7 @@ def verdict(context):
 def test_only_the_first_conversion_is_blocked_by_an_app_that_cannot_move(context):
     """A later one can be needed to make room for the apps that can."""
     assert verdict(context) == "ok"
-    context.migration.stranded = lambda: {"shop": "HTTPRoute shop cannot be moved"}
+    context.migration.ahead().stranded = lambda: {"shop": block("HTTPRoute shop cannot be moved")}
     assert verdict(context) == "block"
     context.migration.reached = lambda subject, _: subject == "node/metal1"
     assert verdict(context) == "skip"

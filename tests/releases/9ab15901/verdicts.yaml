@@ -228,3 +228,206 @@ proxies 5:
 - block app/notes app-trusts-the-new-proxies
 - block app/sso app-trusts-the-new-proxies
 - exit 3
+board rolling 0:
+- exit 0
+- warn K3s machine-firmware-fits
+board rolling 1:
+- exit 0
+- warn K3s machine-firmware-fits
+board rolling 2:
+- exit 0
+- warn K3s machine-firmware-fits
+board rolling 3:
+- block K3s machine-firmware-fits
+- exit 3
+board rolling 4:
+- block K3s machine-firmware-fits
+- exit 3
+board rolling 6:
+- block K3s machine-firmware-fits
+- exit 3
+board rolling 5:
+- block K3s machine-firmware-fits
+- exit 3
+board all-at-once 0:
+- block K3s machine-firmware-fits
+- exit 3
+board all-at-once 1:
+- block K3s machine-firmware-fits
+- exit 3
+board all-at-once 2:
+- block K3s machine-firmware-fits
+- exit 3
+board all-at-once 3:
+- block K3s machine-firmware-fits
+- exit 3
+board all-at-once 4:
+- block K3s machine-firmware-fits
+- exit 3
+board all-at-once 6:
+- block K3s machine-firmware-fits
+- exit 3
+board all-at-once 5:
+- block K3s machine-firmware-fits
+- exit 3
+no ssh rolling 0:
+- exit 0
+- warn K3s machine-firmware-fits
+no ssh rolling 1:
+- exit 0
+- warn K3s machine-firmware-fits
+no ssh rolling 2:
+- exit 0
+- warn K3s machine-firmware-fits
+no ssh rolling 3:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh rolling 4:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh rolling 6:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh rolling 5:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh all-at-once 0:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh all-at-once 1:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh all-at-once 2:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh all-at-once 3:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh all-at-once 4:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh all-at-once 6:
+- exit 3
+- unknown K3s machine-firmware-fits
+no ssh all-at-once 5:
+- exit 3
+- unknown K3s machine-firmware-fits
+other card rolling 0:
+- exit 0
+- warn K3s network-fits-talos
+other card rolling 1:
+- exit 0
+- warn K3s network-fits-talos
+other card rolling 2:
+- exit 0
+- warn K3s network-fits-talos
+other card rolling 3:
+- block K3s network-fits-talos
+- exit 3
+other card rolling 4:
+- block K3s network-fits-talos
+- exit 3
+other card rolling 6:
+- block K3s network-fits-talos
+- exit 3
+other card rolling 5:
+- block K3s network-fits-talos
+- exit 3
+other card all-at-once 0:
+- block K3s network-fits-talos
+- exit 3
+other card all-at-once 1:
+- block K3s network-fits-talos
+- exit 3
+other card all-at-once 2:
+- block K3s network-fits-talos
+- exit 3
+other card all-at-once 3:
+- block K3s network-fits-talos
+- exit 3
+other card all-at-once 4:
+- block K3s network-fits-talos
+- exit 3
+other card all-at-once 6:
+- block K3s network-fits-talos
+- exit 3
+other card all-at-once 5:
+- block K3s network-fits-talos
+- exit 3
+other talosctl rolling 0:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl rolling 1:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl rolling 2:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl rolling 3:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl rolling 4:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl rolling 6:
+- block node/cellar talosctl-has-the-machines-version
+- exit 3
+other talosctl rolling 5:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl all-at-once 0:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl all-at-once 1:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl all-at-once 2:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl all-at-once 3:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl all-at-once 4:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+other talosctl all-at-once 6:
+- block node/cellar talosctl-has-the-machines-version
+- exit 3
+other talosctl all-at-once 5:
+- exit 0
+- warn node/cellar talosctl-has-the-machines-version
+kured rolling 0:
+- exit 0
+- warn K3s reboots-are-paused
+kured rolling 1:
+- exit 0
+- warn K3s reboots-are-paused
+kured rolling 2:
+- exit 0
+- warn K3s reboots-are-paused
+kured rolling 3:
+- block K3s reboots-are-paused
+- exit 3
+kured rolling 4:
+- block K3s reboots-are-paused
+- exit 3
+kured rolling 6:
+- block K3s reboots-are-paused
+- exit 3
+kured rolling 5:
+- block K3s reboots-are-paused
+- exit 3
+kured all-at-once 0:
+- exit 0
+kured all-at-once 1:
+- exit 0
+kured all-at-once 2:
+- exit 0
+kured all-at-once 3:
+- exit 0
+kured all-at-once 4:
+- exit 0
+kured all-at-once 6:
+- exit 0
+kured all-at-once 5:
+- exit 0

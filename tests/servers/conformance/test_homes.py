@@ -9,7 +9,6 @@ from itertools import count
 
 import pytest
 
-from portkey_migrate.commands.rehearsal.sampling import sample_from_environment
 from portkey_migrate.systems.kube.http_client import HttpClient
 from portkey_migrate.systems.kube.listings import METADATA
 from portkey_migrate.systems.local.real import RealClock, RealTransport
@@ -19,6 +18,7 @@ from tests.homes.remedies import build_images_for
 from tests.lab.contract.client import HANG
 from tests.servers.conformance.cluster import Cluster
 from tests.support.manifests import manifest, workload
+from tests.support.samples import sample_from_environment
 from tests.support.uploaded_cluster import upload
 
 SAMPLE_SIZE = 2

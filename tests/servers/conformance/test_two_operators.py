@@ -7,12 +7,13 @@ from collections import Counter
 
 import pytest
 
-from portkey_migrate.commands.rehearsal import processes, sampling
+from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.moves.questions import questions
 from tests.servers.conformance.cluster import Cluster
+from tests.support.samples import sample_from_environment
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep", "network")
-ROUNDS = 50 if sampling.sample_from_environment().is_complete else 5
+ROUNDS = 50 if sample_from_environment().is_complete else 5
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/portkey-migrate"
 MIGRATION = "schema: portkey.dev/v1\nname: home\ntimezone: UTC\nsource: {kind: k3s}\ntarget: {kind: talos}\n"
 

@@ -13,7 +13,7 @@ from typing import Any
 from portkey_migrate.apps.gitops.argocd.applications import IN_CLUSTER, destination_on_talos, generators_in, tolerates_pause
 from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.model import flatten, split_path, value_at
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.systems.helm import texts_in
 
 #: It marks an ApplicationSet that comes from K3s, and lists the Applications that `git-takes-over` waits for.
@@ -26,11 +26,11 @@ _FIELDS = ("metadata.name", "spec.source.path", "spec.source.chart", "spec.desti
 
 
 def is_from_k3s(application_set: Object | None) -> bool:
-    return application_set is not None and ADOPTS in annotations_of(application_set)
+    return application_set is not None and ADOPTS in ObjectMeta(application_set).annotations
 
 
 def to_adopt(application_set: Object) -> list[str]:
-    return str(annotations_of(application_set).get(ADOPTS, "")).split()
+    return str(ObjectMeta(application_set).annotations.get(ADOPTS, "")).split()
 
 
 def obstacle(application_set: Object, generated: Sequence[Object], *, is_of_this_cluster: bool) -> str:
@@ -61,7 +61,7 @@ def for_talos(application_set: Object, generated: Sequence[Object], adopted: Col
     only_creates = value_at(spec, "syncPolicy.applicationsSync") == "create-only"
     spec["syncPolicy"] = {"preserveResourcesOnDeletion": True, "applicationsSync": "create-only" if only_creates else "create-update"}
     parameter = _telling_parameter(application_set, generated)
-    others = (application for application in generated if application["metadata"]["name"] not in adopted)
+    others = (application for application in generated if ObjectMeta(application).name not in adopted)
     if left_out := sorted(_parameters(application_set, application)[parameter] for application in others):
         for generator in spec.get("generators") or ():
             selector = generator["selector"] = generator.get("selector") or {}

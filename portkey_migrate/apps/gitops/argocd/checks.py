@@ -67,6 +67,7 @@ def reverts_pause(parent: Mapping[str, Any], name: str) -> bool:
     scenario="pause-not-tolerated",
     needs_target=False,
     sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal",
+    settled_by=("commit",),
 )
 def gitops_pause_is_tolerated(context: Context) -> CheckResult:
     """No ApplicationSet on either cluster, and no parent Application on K3s, reverts a sync pause of the app's Applications."""

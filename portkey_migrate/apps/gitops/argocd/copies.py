@@ -25,7 +25,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import OnRollback, Retry
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, labels_of
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.inspection.platform.shared_deployers import recorded_policies
 
@@ -99,7 +99,7 @@ def credentials_of_repositories(on_talos: ClusterObjects) -> list[ObjectKey]:
 
 
 def _is_for_a_repository(secret: Object) -> bool:
-    return labels_of(secret).get(_SECRET_TYPE) in ("repository", "repo-creds")
+    return ObjectMeta(secret).labels.get(_SECRET_TYPE) in ("repository", "repo-creds")
 
 
 def return_to_argo_cd(key: ObjectKey) -> ReturnFields:

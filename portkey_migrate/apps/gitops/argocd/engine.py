@@ -30,7 +30,6 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import Sharing, Step
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment
@@ -308,7 +307,7 @@ class ArgoCd(GitOps):
 
 def _if_all_at_once(check: str, inventory: AppInventory) -> list[Item]:
     """Any other move has the check on an arrow. Here Talos did not exist when the entry checks ran."""
-    return [Check(check)] if inventory.applications and inventory.strategy != ROLLING else []
+    return [Check(check)] if inventory.applications and not inventory.moves_alone else []
 
 
 def _application(name: str, context: Context) -> Mapping[str, Any]:

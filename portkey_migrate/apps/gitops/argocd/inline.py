@@ -13,7 +13,7 @@ from portkey_migrate.apps.gitops.repository import PlainValues, without_comments
 from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.plan.secrets import looks_secret
 from portkey_migrate.core.yaml_writer import document
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.systems.helm import texts_in
 
 LOGIN = re.compile(r"(?<=://)(?!git@)[^/@]*@")
@@ -32,7 +32,7 @@ _NOT_WRITTEN = ("app.kubernetes.io/instance", *(f"argocd.argoproj.io/{name}" for
 
 def last_applied(manifest: Object) -> Object:
     """What the root, or `kubectl apply`, has given to an object."""
-    applied: Object = json.loads(annotations_of(manifest).get("kubectl.kubernetes.io/last-applied-configuration") or "{}")
+    applied: Object = json.loads(ObjectMeta(manifest).annotations.get("kubectl.kubernetes.io/last-applied-configuration") or "{}")
     return applied
 
 

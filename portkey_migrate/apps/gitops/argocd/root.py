@@ -76,7 +76,7 @@ class ReleaseRootApplication(_RootStep):
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """Also if an earlier run of the task has released the root. If everything moves at once, a rollback must not need Talos."""
-        if context.plan.all_at_once is not None:
+        if context.plan.moves_at_once:
             return ()
         return (Change(change.ref, dict.fromkeys(_ONLY_THE_MARKER), _ONLY_THE_MARKER),)
 

@@ -17,7 +17,6 @@ from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Fields, Ref, contains, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
-from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.deployers import deployer_of
@@ -41,6 +40,7 @@ _NOT_TRIED = ("Namespace", "PersistentVolume", "PersistentVolumeClaim", "Pod", "
     real_case="../homes/test_whole_plan.py::test_commit_that_flux_needs_is_demanded_before_talos_has_flux",
     reads=("source",),
     sources="facts/flux#suspending",
+    settled_by=("commit",),
 )
 def flux_pause_is_tolerated(context: Context) -> CheckResult:
     """Neither the app's Kustomization nor its HelmReleases have `suspend: false`, with which Git would resume them during the move."""
@@ -65,7 +65,7 @@ def flux_stays_paused(context: Context) -> CheckResult:
             if side == "source" and (step is None or context.rolling_back):
                 continue  # not paused by this move, or resumed by an operator who follows the rollback runbook
             found = context.get(Ref(side, kind, namespace, short)).object
-            if found is None and (context.rolling_back or name not in names or inventory.strategy == ALL_AT_ONCE):
+            if found is None and (context.rolling_back or name not in names or not inventory.moves_alone):
                 continue  # what was deleted, or has not come to Talos yet, cannot start the app
             if value_at(found, SUSPEND) is not True:
                 return block(f"{kind} {short} on the {side} is not suspended any more", value=value_at(found, SUSPEND), threshold=True, cluster=side)

@@ -23,7 +23,6 @@ from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.results import CheckResult
-from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.deployers import deployer_of
 from portkey_migrate.inspection.assignment.reading import read_assignment
@@ -78,7 +77,7 @@ class Flux(GitOps):
 
     def create_app(self, inventory: AppInventory) -> list[Item]:
         """If everything moves at once, the app is down now, and its commit is early enough for the check."""
-        checks = [Check("flux-can-take-over")] if inventory.adapts_kustomizations and inventory.strategy == ROLLING else []
+        checks = [Check("flux-can-take-over")] if inventory.adapts_kustomizations and inventory.moves_alone else []
         return [*_bring_along(inventory), *super().create_app(inventory), *checks]
 
     def pause(self, inventory: AppInventory) -> list[Item]:

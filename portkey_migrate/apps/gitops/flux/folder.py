@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import flatten, split_path, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.deployers import deployer_of
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, labels_of
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
 
 #: The fields of a Kustomization that hold only names, paths, times and switches. In any other, a parent can have substituted a secret.
 _PLAIN_FIELDS = (
@@ -169,7 +169,7 @@ class FluxFolder:
 
 def _is_of_flux(workload: Object) -> bool:
     """`flux bootstrap` puts the controllers into Git. Talos has its own."""
-    return labels_of(workload).get("app.kubernetes.io/part-of") == "flux"
+    return ObjectMeta(workload).labels.get("app.kubernetes.io/part-of") == "flux"
 
 
 def has_inline_settings(manifest: Object) -> bool:

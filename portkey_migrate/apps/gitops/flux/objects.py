@@ -14,7 +14,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.deployers import kustomization_contents
-from portkey_migrate.inspection.assignment.objects import Object, labels_of
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.systems.kube.clients import FLUX_CLI
 
 KUSTOMIZATION, RELEASE = "Kustomization", "HelmRelease"
@@ -39,18 +39,18 @@ def source_of(deployer: Object) -> ObjectKey | None:
     source = value_at(deployer, "spec.sourceRef") or value_at(deployer, "spec.chart.spec.sourceRef") or value_at(deployer, "spec.chartRef")
     if not source:
         return None
-    return ObjectKey(kind_name(_SOURCE_GROUP, source["kind"]), source.get("namespace") or deployer["metadata"]["namespace"], source["name"])
+    return ObjectKey(kind_name(_SOURCE_GROUP, source["kind"]), source.get("namespace") or ObjectMeta(deployer).namespace, source["name"])
 
 
 def variables_of(kustomization: Object) -> list[ObjectKey]:
     """The ConfigMaps and Secrets from which a Kustomization takes its variables."""
     sources = value_at(kustomization, "spec.postBuild.substituteFrom") or ()
-    return [ObjectKey(source["kind"], kustomization["metadata"]["namespace"], source["name"]) for source in sources]
+    return [ObjectKey(source["kind"], ObjectMeta(kustomization).namespace, source["name"]) for source in sources]
 
 
 def named_by(manifest: Object) -> Iterator[ObjectKey]:
     """The objects without which a Kustomization, a HelmRelease or a source does not work."""
-    namespace, spec = manifest["metadata"]["namespace"], manifest.get("spec") or {}
+    namespace, spec = ObjectMeta(manifest).namespace, manifest.get("spec") or {}
     yield from filter(None, [source_of(manifest)])
     yield from variables_of(manifest)
     yield from (ObjectKey(values["kind"], namespace, values["name"]) for values in spec.get("valuesFrom") or ())
@@ -67,7 +67,7 @@ def needs_of(deployers: Iterable[ObjectKey], assignment: Assignment) -> list[Obj
 
     def visit(key: ObjectKey) -> None:
         manifest = assignment.objects.get(key)
-        if manifest is None or key in seen or "kubernetes.io/bootstrapping" in labels_of(manifest):
+        if manifest is None or key in seen or "kubernetes.io/bootstrapping" in ObjectMeta(manifest).labels:
             return
         seen.add(key)
         visit(ObjectKey("Namespace", "", key.namespace))

@@ -115,7 +115,7 @@ class ReleaseRoot(StepOnTalos):
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """Also if an earlier run of the task has released the root. If everything moves at once, a rollback must not need Talos."""
-        if context.plan.all_at_once is not None:
+        if context.plan.moves_at_once:
             return ()
         return (Change(change.ref, {_PATCHES: None}, {_PATCHES: _ONLY_THE_MARKER}),)
 

@@ -16,7 +16,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import Object, annotations_of, labels_of, pod_template, short_kind
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, pod_template, short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.systems import helm
 
@@ -46,16 +46,16 @@ def losses(release: Rendering, context: Context) -> Iterator[CheckResult]:
 
 def _is_compared(key: ObjectKey, manifest: Object, assignment: Assignment, context: Context) -> bool:
     """A move changes the objects of its app on K3s."""
-    apps = assignment.places[key].apps if key in assignment.places and context.plan.all_at_once is None else ()
+    apps = assignment.places[key].apps if key in assignment.places and not context.plan.moves_at_once else ()
     is_moving = any(context.migration.reached(f"app/{app}", "prepared") for app in apps)
-    is_hook = any(name in annotations_of(manifest) for name in _HOOKS)
+    is_hook = any(name in ObjectMeta(manifest).annotations for name in _HOOKS)
     return not (is_moving or is_hook or key.kind in _NOT_COMPARED or key.kind in assignment.unread)
 
 
 def _has_same_chart(ours: Mapping[ObjectKey, Object], assignment: Assignment) -> bool:
     """Whether K3s runs the chart with values that were not found. Other manifests would differ in each name and argument."""
     workloads = [key for key in ours if key in assignment.index.workloads]
-    return any(labels_of(ours[key]).get(_CHART, "") == labels_of(assignment.objects[key]).get(_CHART) for key in workloads)
+    return any(ObjectMeta(ours[key]).labels.get(_CHART, "") == ObjectMeta(assignment.objects[key]).labels.get(_CHART) for key in workloads)
 
 
 def _with_k3s(ours: Mapping[ObjectKey, Object], release: Rendering, assignment: Assignment, context: Context) -> Iterator[Difference]:
@@ -76,7 +76,7 @@ def _only_in_the_release(release: Rendering, assignment: Assignment, context: Co
     known = {*carried_settings(plan.tasks.values()), *release.objects}
     for key in assignment.index.keys if origin is not None else ():
         manifest, place = assignment.objects[key], assignment.places[key]
-        if origin not in (helm.release_in(annotations_of(manifest)), assignment.deployers.source_of(key)):
+        if origin not in (helm.release_in(ObjectMeta(manifest).annotations), assignment.deployers.source_of(key)):
             continue
         is_made = key in assignment.index.owners or (key.kind in ("Secret", "ConfigMap") and writer_of(manifest) is not BY_HAND)
         is_planned = key in known or "/".join(filter(None, key)) in plan.not_copied or place.assignment == "left-behind"

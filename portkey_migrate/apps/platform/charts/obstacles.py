@@ -16,7 +16,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, kind_name
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import annotations_of, read_cluster
+from portkey_migrate.inspection.assignment.objects import ObjectMeta, read_cluster
 from portkey_migrate.inspection.platform.provided import task_for_kind
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
@@ -62,7 +62,7 @@ def _made_earlier(release: Rendering, earlier: Sequence[Rendering], tasks: Seque
     key_of_release = release.installation.key
     on_k3s = read_cluster(context, "source")
     for key in carried_settings(tasks).intersection(release.owned):
-        if key not in on_k3s or helm.release_in(annotations_of(on_k3s[key])) != key_of_release:
+        if key not in on_k3s or helm.release_in(ObjectMeta(on_k3s[key]).annotations) != key_of_release:
             yield key
     applied = (manifest for manifest in applied_documents(tasks, context.plan.home) if "kind" in manifest and value_at(manifest, "metadata.name"))
     made = set(map(ObjectKey.of, applied))

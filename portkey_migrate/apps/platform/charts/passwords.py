@@ -8,7 +8,7 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
 from portkey_migrate.apps.platform.charts.renderings import Rendering
 from portkey_migrate.apps.secrets.steps import CopySecret
-from portkey_migrate.apps.secrets.writers import Manifest, is_credential
+from portkey_migrate.apps.secrets.writers import is_credential
 from portkey_migrate.apps.workloads.restarts import Restart
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OWNERS
@@ -20,7 +20,7 @@ from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import CopiedObjects, OwnCommand, Words
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
 from portkey_migrate.inspection.assignment.deployers import Deployers
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, pod_template
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, ObjectMeta, pod_template
 from portkey_migrate.inspection.assignment.references import settings_of
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.systems import helm
@@ -38,7 +38,7 @@ class SeedForChart(CopySecret):
     verbs = ("get", "create")
     release: str
 
-    def if_different(self, original: Manifest, copy: Manifest, context: Context) -> Fields:
+    def if_different(self, original: Object, copy: Object, context: Context) -> Fields:
         return {}
 
     def sent_only(self, context: Context) -> Fields:
@@ -116,10 +116,12 @@ def secrets_of_releases(context: Context) -> CopiedObjects | None:
     if installation is None or installation.origin is None:
         return None
     origin, namespace = installation.origin, installation.key.namespace
-    secrets = [secret for secret in readable(context, "source", "Secret") or () if secret["metadata"]["namespace"] == namespace]
+    secrets = [secret for secret in readable(context, "source", "Secret") or () if ObjectMeta(secret).namespace == namespace]
     applications = context.list("source", origin.kind, origin.namespace) if origin.kind == "Application" else ()
     deployers = Deployers(ObjectIndex(ClusterObjects.from_manifests([*secrets, *applications])))
-    of_release = (secret for secret in secrets if origin in (helm.release_in(annotations_of(secret)), deployers.source_of(ObjectKey.of(secret))))
+    of_release = (
+        secret for secret in secrets if origin in (helm.release_in(ObjectMeta(secret).annotations), deployers.source_of(ObjectKey.of(secret)))
+    )
     keys = [ObjectKey.of(secret) for secret in of_release if _may_have_passwords(secret)]
     return CopiedObjects(tuple(map(str, (*keys, *_readers(keys, context))))) if keys else None
 
@@ -148,7 +150,7 @@ def _installation(task: Task) -> helm.Installation | None:
 
 
 def _may_have_passwords(secret: Object) -> bool:
-    is_hook = "helm.sh/hook" in annotations_of(secret)
+    is_hook = "helm.sh/hook" in ObjectMeta(secret).annotations
     return bool(secret.get("data")) and not (is_hook or secret["metadata"].get("ownerReferences") or is_credential(secret))
 
 

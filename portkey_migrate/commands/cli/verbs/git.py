@@ -20,10 +20,11 @@ def command(shared: run_command.SharedOptions) -> None:
     from portkey_migrate.commands.session import git
 
     with shared.view(needs_journal=False) as viewer:
-        folder, rebuild = viewer.talos_folder()
+        viewer.reads.widen()
+        folder, rebuild = git.read(viewer.subjects)
         checkout = viewer.connections.settings.repo
     run_command.warn_unverified(shared.state_folder)
     page = git.write(folder, shared.plan_folder) if folder is not None else None
     page = git.write_rebuild(rebuild, shared.plan_folder, page) if rebuild is not None else page
-    assert page is not None  # noqa: S101 (`talos_folder` refuses if it has neither)
+    assert page is not None  # noqa: S101 (`read` refuses if it has neither)
     printing.result(git.compared_with_checkout(page, checkout), shared.output)

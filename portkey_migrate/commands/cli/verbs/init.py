@@ -9,8 +9,7 @@ from click.core import ParameterSource
 
 from portkey_migrate.commands.cli import options, paths, plan_duration, printing, run_command
 from portkey_migrate.commands.report.drawing.pages import Page
-from portkey_migrate.commands.report.init import InitPage
-from portkey_migrate.commands.report.replan import ReplanPage
+from portkey_migrate.commands.report.init import InitPage, ReplanPage
 from portkey_migrate.core.errors import NoPlan, PlanInvalid, Usage
 from portkey_migrate.core.model.boards import BOARDS
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING

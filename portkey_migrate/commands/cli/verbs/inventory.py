@@ -18,11 +18,12 @@ def command(shared: run_command.SharedOptions) -> None:
     An object belongs to an app, is shared, is part of the platform, is left behind, or is unassigned. The command reads K3s and the plan, and works
     before Talos exists and while decisions are open. It sends no request to an app, and exits with 0 also if an app is blocked.
     """
+    from portkey_migrate.commands.session import inventory
     from portkey_migrate.commands.session.plan_files import load_draft
-    from portkey_migrate.planning.k3s.overview import overview
 
     plan, undecided = load_draft(shared.plan_folder)
     with shared.view(needs_journal=False, draft=plan) as viewer:
-        content = overview(viewer.assignment(), viewer.plan, viewer.blockers(), undecided, viewer.copied_by_tasks())
+        viewer.reads.widen()
+        content = inventory.read(viewer.subjects, undecided)
     run_command.warn_unverified(shared.state_folder)
     printing.result(InventoryPage(content), shared.output)

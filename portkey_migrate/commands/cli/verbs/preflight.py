@@ -31,13 +31,13 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     with shared.view() as viewer:
         plan_duration.save(viewer.plan)
-        results, lint, doctor = (viewer.preflight(wanted), None, None) if wanted else preflight.examine(viewer, shared.state_folder)
-        viewer.record_written(results, shared.state_folder)
+        results, lint, doctor = (preflight.of_subject(viewer, wanted), None, None) if wanted else preflight.of_plan(viewer, shared.state_folder)
+        preflight.record_written(viewer, results, shared.state_folder)
         acceptances = [line for line in viewer.plan.acceptances if wanted in (None, line.subject)]
         later = viewer.checks_during_move(wanted) if wanted else []
         rules = viewer.rules(wanted) if wanted else {}
         without_target = (wanted is None or wanted.startswith("app/")) and not viewer.subjects.phase_context("K3s").has_target
-        lacks_passphrase = wanted is None and viewer.lacks_passphrase()
+        lacks_passphrase = wanted is None and preflight.lacks_passphrase(viewer)
         is_finished = end_of_k3s.is_finished(viewer.subjects.journal)
         for refusal in filter(None, rules.values()):
             LabHints(shared.state_folder, viewer.connections).add_to_error(refusal)

@@ -7,8 +7,7 @@ import os
 import click
 
 from portkey_migrate.commands.cli import completion, options, printing, run_command, subjects
-from portkey_migrate.commands.report.rollback_dry_run import RollbackDryRun
-from portkey_migrate.commands.report.rollback_runbooks import RollbackRunbooks
+from portkey_migrate.commands.report.rollback import RollbackDryRun, RollbackRunbooks
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.journal import file
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.core.model.versions import VERSIONS
+from portkey_migrate.core.model.known_products import VERSIONS
 from tests.e2e import programs
 from tests.e2e.callers import CALLER, OUTSIDER, call, intrude, wait_for_callers
 from tests.e2e.case import CASES

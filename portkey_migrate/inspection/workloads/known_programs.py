@@ -1,10 +1,47 @@
-"""Recognizes the programs that must not run on both clusters at once, also as sidecars. Most of them work for a service outside the home."""
+"""Recognizes the programs on which a whole home can depend, such as DNS, a VPN or a login server, and those that must not run twice."""
 
 from __future__ import annotations
 
 import re
 
 from portkey_migrate.core.cluster.programs import Program, image_name
+from portkey_migrate.core.model import value_at
+from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
+
+#: Parts of the names of images and of apps.
+VPN = r"wireguard|wg-easy|wg-portal|wg-access|openvpn|tailscale|headscale|netbird|zerotier|nebula|twingate|strongswan|ipsec|\bvpn\b"
+_DNS = r"pi-?hole|adguard|blocky|dnsmasq|unbound|technitium|coredns|bind9|powerdns|\bp?dns\b"
+_LOGIN = r"authelia|authentik|keycloak|kanidm|zitadel|ldap|pocket-id|oauth2-proxy|forward-auth|tinyauth|\b(dex|sso|auth)\b"
+_PASSWORDS = r"vaultwarden|bitwarden|passbolt|psono|1password|onepassword|openbao|\b(vault|passwords)\b"
+_AUTOMATION = r"home-?(assistant|automation|bridge)|openhab|domoticz|iobroker|node-?red|zigbee|zwave|deconz|mosquitto|emqx|mqtt|matter-server"
+_ESSENTIAL = re.compile(f"{VPN}|{_DNS}|{_LOGIN}|{_PASSWORDS}|{_AUTOMATION}")
+_DNS_PORT = 53
+#: Of DNS, DHCP, IPsec, OpenVPN, MQTT and WireGuard.
+_PORTS = {53, 67, 500, 1194, 1883, 51820}
+
+
+def is_essential(app: AssignedApp, assignment: Assignment) -> bool:
+    for key in app.of_kind("Service"):
+        if any(port["port"] in _PORTS for port in value_at(assignment.objects[key], "spec.ports") or ()):
+            return True
+    images = [image_name(program.image) for program in assignment.programs_of(*app.workloads) if program.keeps_running]
+    return any(map(_ESSENTIAL.search, [app.name, *images]))
+
+
+def serves_dns_at_its_node(app: AssignedApp, assignment: Assignment) -> bool:
+    """Whether a Pod opens port 53 of its node. One in the network of its node need not declare that port."""
+    for program in assignment.programs_of(*app.workloads):
+        ports = program.spec.get("ports") or ()
+        if any(port.get("hostPort") == _DNS_PORT for port in ports):
+            return True
+        is_server = any(port.get("containerPort") == _DNS_PORT for port in ports) or re.search(_DNS, image_name(program.image))
+        if is_server and program.pods.get("hostNetwork"):
+            return True
+    return False
+
+
+# ---- programs that must not run on both clusters at once, also as sidecars. Most work for a service outside the home ----
+
 
 #: Programs of which only one cluster may run one, by a part of their image's name, and what happens otherwise.
 SINGLE = {

@@ -1,13 +1,16 @@
-"""The rollback runbooks in `state/undo/`, which also work without `migrate`."""
+"""`migrate rollback`: the runbooks in `state/undo/`, which also work without `migrate`, and what a dry run has found."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
-from portkey_migrate.core.errors import UnsafeFile
+from portkey_migrate.commands.report.failures import Failure
+from portkey_migrate.core.errors import MigrateError, UnsafeFile
 from portkey_migrate.core.hints import arguments
+from portkey_migrate.core.text import listed
 from portkey_migrate.journal import file, seal, state_files
 from portkey_migrate.journal.stored_texts import lacks_checks, leads_to_planned
 
@@ -70,3 +73,35 @@ def _read(page: Path, seal_: seal.Seal | None) -> str:
         why = "it is not signed with the key of this journal, so its commands could be harmful. The next `advance` or `rollback` writes it again"
         raise UnsafeFile(f"{page} is not shown", why=why, hint="migrate history -o wide")
     return text
+
+
+# ---- `--dry-run` ----
+
+
+class RollbackDryRun(NamedTuple):
+    """`moves/control/rollback_dry_run.py` describes the fields."""
+
+    runbooks: RollbackRunbooks
+    refusals: Sequence[MigrateError] = ()
+    notes: Sequence[str] = ()
+    checked: Sequence[str] = ()
+    not_checked: Sequence[str] = ()
+
+    def names(self) -> list[str]:
+        return self.runbooks.names()
+
+    def document(self) -> dict[str, Any]:
+        refusals = [Failure(refusal).document() for refusal in self.refusals]
+        return {**self.runbooks.document(), "refusals": refusals, "notes": [*self.notes], "notChecked": [*self.not_checked]}
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        out = [*self.runbooks.blocks(wide=wide), *(Line(note, prefix="· ") for note in dict.fromkeys(self.notes))]
+        if self.not_checked:
+            out.append(Line(f"Only the real rollback can check: {listed(self.not_checked)}.", prefix="· "))
+        if not self.refusals:
+            out += [Line(f"No check refuses the rollback of {listed(self.checked)} now.", prefix="✔ ")] if self.checked else []
+            return [*out, self.runbooks.next_command()]
+        out.append(Line("The rollback would be refused now:", strong=True))
+        for refusal in self.refusals:
+            out += Failure(refusal).blocks(wide=wide)
+        return out

@@ -3,14 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
+from portkey_migrate.apps.platform.seed import objects_of
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.data.discovery import list_mounts
 from portkey_migrate.inspection.assignment.assignment import Assignment, Place
+from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS, rules_of
+from portkey_migrate.moves.readiness.look_ahead import LookAhead
+from portkey_migrate.moves.subjects.subjects import Subjects
+
+
+def read(subjects: Subjects, undecided: Sequence[str]) -> dict[str, Any]:
+    """The content of the document for a running K3s."""
+    context = subjects.phase_context("K3s")
+    assignment = read_assignment(context)
+    blockers = {name: [(record.check, record.result.message) for record in records] for name, records in LookAhead(subjects).blockers().items()}
+    copied = set[ObjectKey]()
+    for task in subjects.plan.tasks.values():
+        with suppress(Unreachable):  # the assignment names a kind that cannot be listed
+            copied.update(objects_of(task, context))
+    return overview(assignment, subjects.plan, blockers, undecided, copied)
 
 
 def overview(

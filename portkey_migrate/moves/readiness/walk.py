@@ -1,0 +1,60 @@
+"""The one walk over the arrows: it runs the checks of a subject's next move, without making that move."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from itertools import takewhile
+
+from portkey_migrate.core.checks import CheckDefinition
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.items import Check
+from portkey_migrate.core.model.results import block
+from portkey_migrate.core.steps import Step
+from portkey_migrate.journal.rows import CheckRecord
+from portkey_migrate.moves import kinds, registry
+from portkey_migrate.moves.readiness.turns import Turn
+from portkey_migrate.moves.subjects.entry_checks import run_check
+
+
+def walk(turn: Turn, is_wanted: Callable[[CheckDefinition], bool] = lambda _: True, timed_out: set[str] | None = None) -> Iterator[CheckRecord]:
+    """The result of each wanted check that can be decided before this turn. `timed_out`: as for `run_checks`."""
+    subject = turn.subject
+    life = turn.subjects.full_lifecycle(subject)
+    if subject.state in life.one_way or turn.subjects.lifecycle(subject).next(subject.state) in life.one_way:
+        return
+    try:
+        context = turn.context
+    except Blocked as error:
+        yield refusal(turn, error)
+        return
+    now = context.now()
+    for check in _next_checks(turn, context):
+        if turn.can_decide(check) and is_wanted(check):
+            yield run_check(turn.later_context if check.foresees else context, subject.id, check, now, lambda _: None, timed_out=timed_out)
+
+
+def refusal(turn: Turn, error: Blocked) -> CheckRecord:
+    """A refusal to read or to plan a subject, as a failed check."""
+    result = error.result or block(error.what, error.advice or [Fix(to_copy=str(hint)) for hint in error.hints])
+    return CheckRecord(turn.subject.id, error.check or "app-is-as-planned", result, turn.subjects.ports.clock.now())
+
+
+def causes_of(record: CheckRecord) -> set[str]:
+    """The ids of what a result is about. Two refusals that share one need the same remedy, so the first stands for both."""
+    check = registry.CHECKS.get(record.check)
+    return {record.check, *record.result.causes, *(check.causes if check is not None else ())}
+
+
+def _next_checks(turn: Turn, context: Context) -> list[CheckDefinition]:
+    """Those on the arrow, or else those before the first step. For a finished task, those that tell whether its result is still valid."""
+    method = turn.subjects.method(turn.subject)
+    life = turn.subjects.lifecycle(turn.subject)
+    state = life.next(turn.subject.state)
+    if state is None:
+        return [registry.check_by_id(id_) for id_ in method.expiry_checks]
+    if life.checks_before(state):
+        return kinds.entry_checks(method, life, state, context)
+    items = method.forward(turn.subjects.entry(turn.subject), context.subject_inventory).get(state, ())
+    return [registry.check_of(item) for item in takewhile(lambda item: not isinstance(item, Step), items) if isinstance(item, Check)]

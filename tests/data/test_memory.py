@@ -11,7 +11,7 @@ from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.inspection.assignment.assignment import propose
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.moves.registry import check_by_id
-from portkey_migrate.planning.files.memory import memory_lines
+from portkey_migrate.planning.files.files import memory_lines
 from tests.data.test_pod_files import AT_START, LATER, NO_SHELL, listing, timestamp
 from tests.support.accepting import accepting
 from tests.support.manifests import workload

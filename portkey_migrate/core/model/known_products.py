@@ -24,6 +24,7 @@ class Product(NamedTuple):
     title: str = ""  # for messages; "": its name
     acts_outside: bool = False  # it may, so the owner decides whether both clusters run it
     resources_act_outside: bool = False  # the copy of a custom resource could take an address, deploy an app or write a backup
+    keeps_state: bool = False  # in its custom resources, so these belong to the platform even if an app refers to them
     stays_on_k3s: bool = False  # Talos has its own, or needs none
     chart: str = ""  # "": as `name`
     also_named: str = ""  # a further word by which the name of a task or a chart tells that it installs this product
@@ -51,8 +52,10 @@ ROWS = (
     Product("kube-vip", "kube-vip kube-vip-*", stays_on_k3s=True),
     Product("klipper-lb", "klipper-lb", stays_on_k3s=True),
     Product("klipper-helm", "klipper-helm", groups="helm.cattle.io", title="K3s", stays_on_k3s=True, resources_act_outside=True),
+    Product("k3s", groups="k3s.cattle.io", title="K3s", stays_on_k3s=True, resources_act_outside=True, keeps_state=True),
     Product("kured", "kured", stays_on_k3s=True),
-    Product("system-upgrade-controller", "system-upgrade-controller", stays_on_k3s=True),
+    Product("system-upgrade-controller", "system-upgrade-controller", groups="upgrade.cattle.io",
+            stays_on_k3s=True, resources_act_outside=True, keeps_state=True),
 
     Product("multus", "multus-cni", acts_outside=True),
     Product("istio", "istio/pilot istio/proxyv2 istio/ztunnel istio/install-cni", acts_outside=True),
@@ -60,12 +63,14 @@ ROWS = (
     Product("tailscale-operator", "tailscale/k8s-operator", acts_outside=True),
     Product("rook", "rook/ceph ceph/ceph", "https://charts.rook.io/release", chart="rook-ceph", also_named="ceph", versioned_image="ceph",
             drivers={"*rbd.csi.ceph.com": "ceph-rbd", "*cephfs.csi.ceph.com": "cephfs"},  # Rook puts its namespace before these
-            acts_outside=True, privileged=True, why="connects to your Ceph cluster"),
+            groups="ceph.rook.io", acts_outside=True, resources_act_outside=True, keeps_state=True, privileged=True,
+            why="connects to your Ceph cluster"),
     Product("cephcsi", "cephcsi/*", acts_outside=True),
     Product("openebs", "openebs/*", acts_outside=True),
     Product("democratic-csi", "democratic-csi", acts_outside=True),
     Product("velero", "velero/*", acts_outside=True),
-    Product("rancher", "rancher/rancher rancher/rancher-* rancher/fleet rancher/fleet-agent", acts_outside=True),
+    Product("rancher", "rancher/rancher rancher/rancher-* rancher/fleet rancher/fleet-agent", groups="management.cattle.io",
+            acts_outside=True, resources_act_outside=True, keeps_state=True),
     Product("kyverno", "kyverno/*", acts_outside=True),
     Product("descheduler", "descheduler", acts_outside=True),
     Product("spegel", "spegel", acts_outside=True),
@@ -81,7 +86,7 @@ ROWS = (
     Product("metrics-server", "metrics-server", "https://kubernetes-sigs.github.io/metrics-server/", Versions("3.13.1", program="0.8.1"),
             overrides=(("args", ["--kubelet-insecure-tls"], "the kubelets of Talos sign their certificates themselves"),)),
     Product("metallb", "metallb/* metallb-controller metallb-speaker", "https://metallb.github.io/metallb", Versions("0.15.2", has_run="0.15.2"),
-            "metallb.io", title="MetalLB", resources_act_outside=True, versioned_image="controller", privileged=True,
+            "metallb.io", title="MetalLB", resources_act_outside=True, keeps_state=True, versioned_image="controller", privileged=True,
             why="gives Services an address", overrides=(("speaker.ignoreExcludeLB", True, "Talos excludes control planes by a label"),)),
     Product("local-path-provisioner", "local-path-provisioner local-volume-provisioner", "https://charts.containeroo.ch",
             Versions("0.0.37", has_run="0.0.31", program="0.0.36"), drivers={"local-path": "local-path", "*/*local-path*": "local-path"},
@@ -95,7 +100,7 @@ ROWS = (
             drivers={"*nfs.csi.k8s.io": "nfs"}, versioned_image="nfsplugin", privileged=True),
     Product("longhorn", "longhornio/* longhornio-*", "https://charts.longhorn.io", Versions("1.10.2"), "longhorn.io",
             {"*driver.longhorn.io": "longhorn"}, "Longhorn", versioned_image="longhorn-manager", storage_classes="longhorn longhorn-static",
-            privileged=True, why="needs the Talos extensions iscsi-tools and util-linux-tools"),
+            keeps_state=True, privileged=True, why="needs the Talos extensions iscsi-tools and util-linux-tools"),
     Product("snapshot-controller", "snapshot-controller snapshot-validation-webhook", versions=Versions("v8.2.0", program="8.0.1"),
             groups="snapshot.storage.k8s.io", title="the snapshot controller", why="snapshots of volumes, which VolSync needs",
             manifests=(_SNAPSHOTTER + "/client/config/crd?ref={version}", _SNAPSHOTTER + "/deploy/kubernetes/snapshot-controller?ref={version}")),

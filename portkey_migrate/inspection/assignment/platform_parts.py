@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
 from functools import cache
+from itertools import chain
 from typing import Any
 
 from portkey_migrate.core.cluster.programs import image_name, running_programs
@@ -31,8 +32,8 @@ _KIND_NAMES = """
     GatewayClass Gateway ClusterIssuer ClusterSecretStore GitRepository ApplicationSet AppProject Addon ETCDSnapshotFile HelmChartConfig
 """
 _KINDS = frozenset(_KIND_NAMES.split())
-#: The groups of products that keep their own state in custom resources.
-_GROUPS = (".longhorn.io", ".ceph.rook.io", ".metallb.io", ".k3s.cattle.io", ".upgrade.cattle.io", ".management.cattle.io")
+#: The ends of the kinds in which products keep their own state.
+_GROUPS = tuple(f".{group}" for group in chain.from_iterable(product.groups.split() for product in ROWS if product.keeps_state))
 _RENAMED_KINDS = frozenset({"Replica", "IPAddressPool", "CiliumLoadBalancerIPPool"})  # of those groups, but with a bare name
 #: The label of the proxies that the operator of Tailscale creates. They have no owner, because their route can be in another namespace.
 _MADE_FOR_TAILSCALE = "tailscale.com/managed"

@@ -19,6 +19,8 @@ from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.plan.secrets import is_secret_key
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import decide, entry, one_of, value
+from portkey_migrate.data.memory.recognition import CACHE, DATA, workloads_to_decide
+from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import CLAIM
 from portkey_migrate.inspection.network.routes import ANY_HOST
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS
@@ -29,7 +31,6 @@ from portkey_migrate.planning.files import relocations
 from portkey_migrate.planning.files.connection_wait import connection_wait_lines
 from portkey_migrate.planning.files.example import example_folder
 from portkey_migrate.planning.files.folders import may_keep_a_disk, method_line, volume_lines
-from portkey_migrate.planning.files.memory import memory_lines
 from portkey_migrate.planning.files.phases import Phase, Row, phases
 from portkey_migrate.planning.home import Home, describe, left_out
 from portkey_migrate.planning.k3s.apps import FoundApp
@@ -46,6 +47,7 @@ from portkey_migrate.planning.talos.machine_settings import Setting, common_sett
 from portkey_migrate.systems.talos.documents import SCHEMATIC
 from portkey_migrate.systems.talos.network import K3S_PODS
 
+_IN_MEMORY = "Redis or Valkey saves to no claim. cache: its keys may end. data, such as a queue: it gets a claim first (docs/reference/pod-files.md)"
 _WIDTH = 100  # of a row that is written in one line
 _SMALLEST_DISK = 50  # GiB
 _ADDRESSES = "Addresses for Services on Talos. Nothing else in your network may use them."
@@ -359,3 +361,9 @@ def _documents(comment: str, documents: Sequence[dict[str, Any]]) -> str:
 
 def _text(lines: Sequence[str]) -> str:
     return "\n".join(lines).rstrip("\n") + "\n"
+
+
+def memory_lines(assignment: Assignment, app: str) -> list[str]:
+    """The key `in-memory` of an app."""
+    questions = [f"  {entry(name, decide([CACHE, DATA]))}" for name in dict.fromkeys(workloads_to_decide(assignment, app))]
+    return [entry("in-memory", None, _IN_MEMORY), *questions] if questions else []

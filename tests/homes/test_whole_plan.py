@@ -83,11 +83,36 @@ def test_reboots_are_paused_by_a_task_also_without_etcd(load):
     assert blocks(home) == set()
 
 
-def test_no_disk_is_erased_for_a_plan_that_creates_no_cluster(load):
+@BOTH_STRATEGIES
+def test_no_disk_is_erased_for_a_plan_that_creates_no_cluster(load, all_at_once):
+    home = load("three-machines", *NOTES)
+    home.init(all_at_once=all_at_once)
+    file = f"phases/{home.plan.phase_of('task/bootstrap-etcd')}.yaml"
+    home.edit(file, "- task: bootstrap-etcd", "# HERE")
+    _, line = fix_of(home, "plan-can-finish", *(("task", "begin-downtime") if all_at_once else ("node", "cellar"))).splitlines()
+    home.edit(file, "# HERE", line.strip())
+    assert blocks(home) == set()
+
+
+@pytest.mark.parametrize("task", ["begin-downtime", "export-k3s"])
+def test_no_app_stops_for_an_all_at_once_plan_that_lacks_a_task(load, task):
+    home = load("three-machines", *NOTES)
+    home.init(all_at_once=True)
+    file = f"phases/{home.plan.phase_of(f'task/{task}')}.yaml"
+    home.edit(file, f"- task: {task}", "# HERE")
+    assert blocks(home) == {"plan-can-finish"}
+    assert task == "begin-downtime" or blocks(home, "task", "begin-downtime") == {"plan-can-finish"}
+    home.edit(file, "# HERE", fix_of(home, "plan-can-finish").splitlines()[-1].strip())
+    assert blocks(home) == set()
+
+
+def test_version_of_k3s_is_no_version_for_talos(load):
     home = load("three-machines", *NOTES)
     home.init()
-    remove_task(home, "bootstrap-etcd")
-    assert "- { task: bootstrap-etcd }" in fix_of(home, "plan-can-finish", "node", "cellar")
+    version = home.plan.target.facts["kubernetes"]
+    home.edit(PLAN, f"kubernetes: {version}", f"kubernetes: {version}+k3s1")
+    assert blocks(home) == {"talos-configuration-is-valid"}
+    assert f"it has to be {version} and not" in home.migrate("preflight").text
 
 
 @BOTH_STRATEGIES

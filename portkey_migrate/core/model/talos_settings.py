@@ -29,6 +29,8 @@ def version_problems(plan: Plan, node: Node) -> Iterator[str]:
     accepted = KUBERNETES_OF_TALOS.get(minor(talos))
     if accepted and minor(kubernetes) and not (1, accepted[0]) <= minor(kubernetes) <= (1, accepted[1]):
         yield f"Talos {talos} runs Kubernetes 1.{accepted[0]} to 1.{accepted[1]}, not {kubernetes}"
+    if "+" in kubernetes:
+        yield f"`target.kubernetes` becomes the tag of images, so it has to be {kubernetes.partition('+')[0]} and not {kubernetes}"
     tag = _installer_tag(node)
     if minor(tag) and minor(talos) and minor(tag) != minor(talos):
         yield f"the installer has Talos {tag}, and the plan has {talos}"

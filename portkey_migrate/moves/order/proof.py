@@ -41,13 +41,15 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 TWO_CONTROL_PLANES = "Talos has two control planes for {}, and its API stops if either is lost"
 _FRAGILE = 2
 #: The lines that remove an obstacle.
+#: The tasks that an all-at-once migration cannot do without, each with its place.
+_AROUND_THE_STOP = {"begin-downtime": "before the first app stops", "export-k3s": "after the last app has stopped and before the first node"}
 _Remedy = Callable[[ObstacleError], Sequence[Fix]]
 
 
 def prove(context: Context) -> CheckResult:
     """Reads the clusters, and the disks of the machines if ssh reaches them. `talos-disks-have-room` reports if it does not."""
-    if without_cluster := _join_without_bootstrap(context):
-        return without_cluster
+    if refusal := _missing_task(context):
+        return refusal
     needs = read_needs(context)
     return follow(needs, context.migration.reached, partial(_remedy, context, needs))
 
@@ -103,18 +105,27 @@ def _is_accepted(plan: Plan, image: str) -> bool:
     return any(accepts(plan, Finding(subject, LOSS, image)) for subject in subjects)
 
 
-def _join_without_bootstrap(context: Context) -> CheckResult | None:
-    """`talos-is-bootstrapped` would demand that task only after the first disk was erased."""
-    if context.has_target or not context.plan.knows("missing-task"):
+def _missing_task(context: Context) -> CheckResult | None:
+    """A later item would demand such a task only when the apps are down, or after the first disk was erased."""
+    plan = context.plan
+    if context.has_target or not plan.knows("missing-task"):
         return None
-    rows = chain.from_iterable(phase.items for phase in context.plan.phases)
-    for item in chain.from_iterable(rows):
-        if context.plan.method_of(item.subject) == BOOTSTRAP:
+    methods = {task.method for task in plan.tasks.values()}
+    for method, place in _AROUND_THE_STOP.items() if plan.moves_at_once and any(plan.phase_of(f"node/{name}") for name in plan.nodes) else ():
+        if method not in methods:
+            fix = [FileEdit(f"add this line to the phase, {place}:"), *file_lines(f"- {{ task: {method} }}")]
+            return block(f"an all-at-once migration needs the task {method}, and no phase has it", fix, cluster="source")
+    installed = set()
+    for item in chain.from_iterable(chain.from_iterable(phase.items for phase in plan.phases)):
+        if plan.method_of(item.subject) == BOOTSTRAP:
             break
         if item.to == "joined":
-            lines = file_lines(f"- {{ node: {item.subject.removeprefix('node/')}, to: installed }}", f"- {{ task: {BOOTSTRAP} }}")
+            installation = [] if item.subject in installed else [f"- {{ node: {item.subject.removeprefix('node/')}, to: installed }}"]
+            lines = file_lines(*installation, f"- {{ task: {BOOTSTRAP} }}")
             what = f"the plan stops at {item.subject} ({item.where}): no task has created the cluster of Talos"
-            return block(what, [FileEdit("the phase needs these lines before it installs the network of Talos:"), *lines], cluster="both")
+            return block(what, [FileEdit("add this to the phase, before it installs the network of Talos:"), *lines], cluster="both")
+        if item.to == "installed":
+            installed.add(item.subject)
     return None
 
 

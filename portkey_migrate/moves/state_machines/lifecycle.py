@@ -20,6 +20,10 @@ ADVANCE: Final = "advance"
 REPEAT: Final = "repeat"
 RESUME: Final = "resume"
 RESUME_ROLLBACK: Final = "resume-rollback"
+#: Rules that several state machines name together. The first are on each arrow that leaves a state in which a subject may rest. On the others
+#: users may be down, so the move ends whatever the plan says.
+PLAN_ALLOWS_IT = ("is-in-the-plan", "rollback-is-complete", "needs-are-met")
+ROLLBACK_CAN_END = ("every-step-has-an-undo", "nobody-needs-it", "rollback-is-safe")
 
 
 class Arrow(NamedTuple):

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.moves.state_machines.lifecycle import Arrow, Lifecycle, advance, back, repeat, stay
-from portkey_migrate.moves.state_machines.rule_sets import PLAN_ALLOWS_IT, ROLLBACK_CAN_END
+from portkey_migrate.moves.state_machines.lifecycle import PLAN_ALLOWS_IT, ROLLBACK_CAN_END, Arrow, Lifecycle, advance, back, repeat, stay
 from portkey_migrate.moves.state_machines.triggers import ABORT, RESOLVE, ROLLBACK
 
 STATES = ("k3s", "drained", "removed", "detached", "installed", "joined")

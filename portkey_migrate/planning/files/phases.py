@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import re
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from portkey_migrate.core.model import EXPORTED
+from portkey_migrate.core.model import EXPORTED, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.known_products import PRODUCTS
 from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, TALOS_RUNS
 from portkey_migrate.core.text import listed
-from portkey_migrate.planning.files import first_apps, relocations, retirement
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.planning.files import relocations, retirement
 from portkey_migrate.planning.files.commits import needed_commits
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.order.search import Wave
@@ -18,6 +21,7 @@ from portkey_migrate.planning.platform import gitops, ingress, installs, talos_p
 from portkey_migrate.planning.platform.addresses import kept, serves_at_nodes
 from portkey_migrate.planning.platform.installs import Item
 from portkey_migrate.planning.platform.platform_services import ending_with_k3s
+from portkey_migrate.traffic.home_dns import dns_servers
 from portkey_migrate.traffic.tunnels import way_to_the_ingress
 
 _APPS_IN_A_ROW = 4
@@ -82,8 +86,8 @@ def _last_phase(rows: Sequence[Row]) -> Phase:
 
 def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> list[Phase]:
     """Everything stops, all machines are converted, and everything starts again. An app waits for its files, and GitOps for the apps."""
-    for_dns = first_apps.for_dns(home)
-    for_logins = [app for app in first_apps.for_logins(home) if app not in for_dns]
+    for_dns = _apps_for_dns(home)
+    for_logins = [app for app in _apps_for_logins(home) if app not in for_dns]
     others = [app for app in apps if app not in for_dns]
     names = [Item({"task": "names-lead-to-talos"})] if any(app.hosts for app in home.apps) else []
     keeps_records = bool(home.addresses("source")) and kept(home).issuperset(home.addresses("source"))
@@ -231,3 +235,52 @@ def _wave(home: Home, apps: Sequence[str]) -> Iterator[Row]:
             yield item
     commits = [Item({"app": name}) for name in apps]
     yield from [commits] if len(apps) > 1 else commits
+
+
+# ---- the apps that start first in an all-at-once migration: DNS servers, and the login servers that routes ask ----
+
+
+_HOST = re.compile(r"https?://(?P<host>(?P<service>[\w-]+)(\.(?P<namespace>[\w-]+))?[\w.-]*)")
+
+
+def _apps_for_dns(home: Home) -> list[str]:
+    """The apps that serve DNS to the home, after those that they need, such as an upstream resolver."""
+    return _after_their_needs(dns_servers(home.assignment), home)
+
+
+def _apps_for_logins(home: Home) -> list[str]:
+    """The login servers, after the apps that they need. Without its server, a route does not answer as it did on K3s."""
+    servers: set[str] = set()
+    for app in home.apps:
+        servers.update(_login_servers(app.name, home))
+    return _after_their_needs(sorted(servers), home)
+
+
+def _after_their_needs(apps: Iterable[str], home: Home) -> list[str]:
+    calls = {app.name: app.calls for app in home.apps}
+    seen: set[str] = set()
+
+    def with_needs(names: Iterable[str]) -> Iterator[str]:
+        for name in names:
+            if name not in seen:
+                seen.add(name)
+                yield from with_needs([*calls[name], *_login_servers(name, home)])
+                yield name
+
+    return list(with_needs(apps))
+
+
+def _login_servers(name: str, home: Home) -> Iterator[str]:
+    """The apps that Traefik or ingress-nginx asks about each request to an app."""
+    assignment = home.assignment
+    app = assignment.apps[name]
+    for key in (*app.owned, *app.shared):
+        manifest = assignment.objects[key]
+        url = value_at(manifest, "spec.forwardAuth.address") or ObjectMeta(manifest).annotations.get("nginx.ingress.kubernetes.io/auth-url")
+        if not (found := _HOST.match(url or "")):
+            continue
+        service = ObjectKey("Service", found["namespace"] or key.namespace, found["service"])
+        if service in assignment.objects:
+            yield from assignment.places[service].apps
+        else:
+            yield from (other.name for other in home.apps if found["host"] in other.hosts)

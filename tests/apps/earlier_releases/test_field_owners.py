@@ -5,8 +5,7 @@ from copy import deepcopy
 
 import pytest
 
-from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject
-from portkey_migrate.apps.earlier_releases.field_paths import text_of
+from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject, text_of
 from portkey_migrate.core.cluster.managed_fields import paths_in
 
 MADE_BY = {"portkey-migrate.io/made-by": "pm-1234-1"}

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
 import re
 import shlex
 from collections.abc import Iterable, Sequence
@@ -133,7 +131,3 @@ def _parts(seconds: float, largest: int, smallest: int) -> list[tuple[int, str]]
 def count(number: int, one: str, many: str = "") -> str:
     """`1 app`, `3 apps`."""
     return f"{number} {one if number == 1 else many or one + 's'}"
-
-
-def digest_of(content: object) -> str:
-    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]

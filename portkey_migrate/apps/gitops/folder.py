@@ -18,10 +18,10 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
-from portkey_migrate.core.text import digest_of
 from portkey_migrate.core.yaml_writer import document
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
+from portkey_migrate.inspection.objects.object_rules import digest_of
 
 #: The name of the root object, and of the ConfigMap in the folder that shows which version of it Git has.
 ROOT = "talos-root"

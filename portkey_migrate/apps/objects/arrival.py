@@ -9,8 +9,7 @@ from typing import Any
 from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of, pod_spec
 from portkey_migrate.core.model import AppInventory, Member, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.text import digest_of
-from portkey_migrate.inspection.objects.object_rules import cleaned, comparable, rule_of
+from portkey_migrate.inspection.objects.object_rules import cleaned, comparable, digest_of, rule_of
 from portkey_migrate.inspection.workloads.images import digest
 
 _RELEASE = r"metadata.annotations.meta\.helm\.sh/release-name"

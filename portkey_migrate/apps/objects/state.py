@@ -28,13 +28,14 @@ from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import digest_of, listed
+from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.deployers import INSTANCE
 from portkey_migrate.inspection.assignment.external import written_destinations
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.assignment.references import needs_of_pods
 from portkey_migrate.inspection.network.network_policies import applies_to, digest_of_rules, is_other_policy, rules_of
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
+from portkey_migrate.inspection.objects.object_rules import digest_of
 
 SETTINGS, VALUES = ("Secret", "ConfigMap"), ("data", "binaryData")
 IMAGE = "image"  # in place of a kind: `image/NAMESPACE/MEMBER/CONTAINER`

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.cluster.selectors import selector_keys, selects_labels
 from portkey_migrate.core.model import AppInventory, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.text import digest_of
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
+from portkey_migrate.inspection.objects.object_rules import digest_of
 
 INGRESS = "ingress"
 EGRESS = "egress"

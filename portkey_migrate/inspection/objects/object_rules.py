@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -129,3 +131,7 @@ def comparable(kind: str, content: Fields) -> dict[str, Any]:
 def is_untouched_account(account: Object) -> bool:
     """Whether a ServiceAccount is the `default` that each namespace gets, and nobody has added anything to it."""
     return ObjectMeta(account).name == "default" and not without_settings_of_engines(cleaned("ServiceAccount", account))
+
+
+def digest_of(content: object) -> str:
+    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]

@@ -18,11 +18,11 @@ from portkey_migrate.core.cluster.load_balancer_classes import private_class
 from portkey_migrate.core.model import App, Fields, OpenPort, Plan, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import TCP, UDP
-from portkey_migrate.core.text import digest_of
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import published_addresses, readable
 from portkey_migrate.inspection.nodes.k3s_servers import address_of
+from portkey_migrate.inspection.objects.object_rules import digest_of
 from portkey_migrate.inspection.platform.provided import task_for_pool
 
 Range = tuple[IPv4Address, IPv4Address]

@@ -27,10 +27,10 @@ from portkey_migrate.core.cluster.own_pods import Resources
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, NodeInventory, Ref, escape_key, value_at
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
-from portkey_migrate.core.text import digest_of
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
 from portkey_migrate.inspection.nodes.placement import quantity
+from portkey_migrate.inspection.objects.object_rules import digest_of
 from portkey_migrate.traffic.relays import haproxy
 
 # ---- fields ----

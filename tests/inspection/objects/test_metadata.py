@@ -3,9 +3,8 @@
 import pytest
 
 from portkey_migrate.core.model import split_path
-from portkey_migrate.core.text import digest_of
 from portkey_migrate.inspection.objects.metadata import Until, carried_metadata, late_metadata
-from portkey_migrate.inspection.objects.object_rules import cleaned, comparable
+from portkey_migrate.inspection.objects.object_rules import cleaned, comparable, digest_of
 
 INSTANCE = "app.kubernetes.io/instance"
 PRUNE = "kustomize.toolkit.fluxcd.io/prune"

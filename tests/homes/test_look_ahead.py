@@ -13,6 +13,7 @@ from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.recipes.all_at_once import BEGIN
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+from portkey_migrate.moves.subjects.subjects import Subjects
 from tests.homes.remedies import blocks
 from tests.support.manifests import manifest, workload
 
@@ -75,6 +76,7 @@ def test_each_check_of_a_conversion_runs_before_the_downtime_is_confirmed(planne
         monkeypatch.setitem(registry.CHECKS, id_, noting(registry.CHECKS[id_]))
     assert blocks(home, "task", "begin-downtime") == set()
     assert len(nodes) == 3
+    assert ran["permissions-suffice"] == nodes  # each VM has its own privileges in Proxmox
     assert ran == {id_: nodes[:1] if {"node", "drain"} & {*registry.CHECKS[id_].settled_by} else nodes for id_ in on_arrows}
     items = BEGIN.forward(Task(BEGIN.name, BEGIN.name), None)["done"]
     before_the_question = items[: [isinstance(item, Confirm) for item in items].index(True)]
@@ -111,6 +113,16 @@ def test_refusal_that_a_task_settles_waits_for_that_task(planned, put_on_the_arr
     put_on_the_arrows("vm-is-the-machine", "node/attic", settled_by_tasks=("bootstrap-etcd",))
     assert home.findings() == {}
     assert blocks(home, "node", "cellar") == set()
+
+
+def test_only_the_preflight_counts_on_the_repetition_of_a_finished_task(planned, put_on_the_arrows, monkeypatch):
+    """`begin-downtime` does not, because the repetition could fail when the apps are down."""
+    home = planned(all_at_once=True)
+    put_on_the_arrows("vm-is-the-machine", "node/cellar", settled_by_tasks=("export-k3s",))
+    reached = Subjects.reached
+    monkeypatch.setattr(Subjects, "reached", lambda subjects, id_, state: id_ == "task/export-k3s" or reached(subjects, id_, state))
+    assert blocks(home) == set()
+    assert blocks(home, "task", "begin-downtime") == {NEW}
 
 
 @BOTH_STRATEGIES

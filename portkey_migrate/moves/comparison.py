@@ -12,13 +12,13 @@ from portkey_migrate.apps.objects.carrying import CarrySetting
 from portkey_migrate.apps.objects.changes import scaled
 from portkey_migrate.apps.objects.state import IMAGE, NEEDS_NO_START, SETTINGS, STATES, AppOnCluster
 from portkey_migrate.apps.secrets.remedies import SEAL_FOR_BOTH
-from portkey_migrate.apps.secrets.writers import BY_HAND, CERT_MANAGER, SEALED_SECRETS, Values, is_credential, values_of, writer_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off, stopped_fields
 from portkey_migrate.core.model import CLUSTERS, matches
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.objects.writers import BY_HAND, CERT_MANAGER, SEALED_SECRETS, Values, is_credential, values_of, writer_of
 from portkey_migrate.inspection.workloads.images import digest
 from portkey_migrate.journal.to_undo import in_effect
 from portkey_migrate.systems.kube import kube_of

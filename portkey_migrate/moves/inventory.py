@@ -22,12 +22,14 @@ from portkey_migrate.core.cluster.workloads import is_off
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import App, AppInventory, Database, Plan
+from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.data.discovery import read_data
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.reading import read_assignment, refuse, require_all_kinds
 from portkey_migrate.inspection.network.route_addresses import controller_address
 from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS
+from portkey_migrate.inspection.platform.planned_copy import has_copy_task, read_fates
 from portkey_migrate.traffic.addresses.pools import read_open_ports
 from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
 from portkey_migrate.traffic.network_needs import read_network_needs
@@ -84,9 +86,15 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         inventory = with_arrival(replace(inventory, gitops_needs=target.gitops.needs(inventory, context)), assignment.objects)
         inventory = with_time_zone(inventory, assignment, context)
         inventory = replace(inventory, healthy=healthy_objects(assigned, inventory.objects, assignment.objects))
-        return replace(inventory, shared_deployers=source.gitops.shared_deployers(inventory, context))
+        return replace(inventory, shared_deployers=_without_platform(source.gitops.shared_deployers(inventory, context), context))
     except Blocked as error:
         refuse(app, error.what, error.advice)
+
+
+def _without_platform(deployers: Sequence[SharedDeployer], context: Context) -> tuple[SharedDeployer, ...]:
+    """A deployer does not wait for what `copy-platform` brings before any app, such as the operator beside an Alertmanager."""
+    copied = set(map(str, read_fates(context).to_copy)) if deployers and has_copy_task(context.plan.tasks.values()) else set()
+    return tuple(replace(deployer, others=tuple(name for name in deployer.others if name not in copied)) for deployer in deployers)
 
 
 def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS_TASK
 from portkey_migrate.apps.gitops.takeover import TAKEOVER_TASK
+from portkey_migrate.apps.platform.copy.task import COPY_HELM_RELEASES_TASK, COPY_PLATFORM_TASK
 from portkey_migrate.apps.platform.installation import DOWNLOAD_CHARTS_TASK
 from portkey_migrate.apps.platform.seed import SEED_TASKS
 from portkey_migrate.apps.platform.temporary_values import REMOVE_ZERO_REPLICAS_TASK
@@ -41,6 +42,8 @@ _OF_TASKS = (
     *ALL_AT_ONCE_TASKS,
     BOOTSTRAP_TASK,
     *SEED_TASKS,
+    COPY_PLATFORM_TASK,
+    COPY_HELM_RELEASES_TASK,
     CERTIFICATES_TASK,
     *STORAGE_TEST_TASKS,
     COPY_APPLICATIONS_TASK,

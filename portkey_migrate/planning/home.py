@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, wraps
 from ipaddress import IPv4Network
-from typing import Any
+from typing import Any, TypeVar
 
 from portkey_migrate.apps.platform.seed import secrets_to_seed
-from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH
+from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH, MADE_BY
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
@@ -17,7 +17,7 @@ from portkey_migrate.core.model.ways import COPY, OPERATOR, REPLICATE
 from portkey_migrate.core.text import duration, listed
 from portkey_migrate.data.discovery import Mount, list_mounts
 from portkey_migrate.inspection.assignment.assignment import Assignment, propose
-from portkey_migrate.inspection.assignment.objects import CLAIM
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta
 from portkey_migrate.inspection.network.cluster_networks import networks_of_nodes
 from portkey_migrate.inspection.network.dhcp_servers import serves_dhcp
 from portkey_migrate.inspection.network.route_addresses import published_addresses
@@ -34,7 +34,7 @@ from portkey_migrate.planning.k3s.longhorn_disks import LonghornDisks
 from portkey_migrate.planning.k3s.machine_facts import MachineFacts
 from portkey_migrate.planning.k3s.machines import Machine, machine_of
 from portkey_migrate.planning.k3s.networks import Choice, choose_for_talos, networks_of
-from portkey_migrate.planning.k3s.products import NONE, Products, components, recognize
+from portkey_migrate.planning.k3s.products import NONE, Products, component_of, components, recognize
 from portkey_migrate.planning.k3s.proposed_methods import Proposal, propose_methods
 from portkey_migrate.planning.order.order import SOAK, find_order, nodes_named_by_apps, search_for
 from portkey_migrate.planning.order.search import Order
@@ -44,6 +44,7 @@ from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, addre
 
 # ---- the home ----
 
+_Result = TypeVar("_Result")
 _ACCOUNT_FOR_THEM = "Before K3s ends, name each in `select` of an app or in `leave-behind`"
 
 
@@ -94,7 +95,12 @@ class Home:
 
     @cached_property
     def apps(self) -> list[FoundApp]:
-        return describe_apps(self.assignment, self.mounts, self.products[0].gitops)
+        """If Talos has a Prometheus operator of its own, its Alertmanager comes with that."""
+        found = describe_apps(self.assignment, self.mounts, self.products[0].gitops)
+        operators = (one for one in self.on_talos.all("Deployment") if component_of(one) == "prometheus-operator")
+        has_monitoring = any(MADE_BY not in ObjectMeta(operator).annotations for operator in operators)
+        planned = {name for name, app in self.answers.plan.apps.items() if app.installed} if self.answers else set()
+        return [replace(app, installed=app.has_alertmanager and (has_monitoring or app.name in planned)) for app in found]
 
     @cached_property
     def machines(self) -> list[Machine]:
@@ -141,11 +147,11 @@ class Home:
 
     def _storage_for_talos(self, storage: str) -> str:
         """The storage of K3s, if it can be installed on Talos or outlasts K3s. Otherwise the disks of the nodes take the copies."""
-        is_usable = {"": True, LONGHORN: True, NFS: not self._nfs_ends_with_k3s, CEPH_RBD: not MachineData(self.source).ceph_machines()}
+        is_usable = {"": True, LONGHORN: True, NFS: not self.nfs_ends_with_k3s, CEPH_RBD: not MachineData(self.source).ceph_machines()}
         return storage if is_usable.get(storage) else LOCAL_PATH
 
     @cached_property
-    def _nfs_ends_with_k3s(self) -> bool:
+    def nfs_ends_with_k3s(self) -> bool:
         """Whether machines of K3s serve all NFS volumes."""
         shares = [share for volume in self.source.all("PersistentVolume") if (share := share_of(volume))]
         return bool(shares) and all(map(MachineData(self.source).nfs_machines, shares))
@@ -197,8 +203,7 @@ class Home:
     def missing(self) -> list[str]:
         """Components that run on K3s and not on Talos."""
         there = components(self.on_talos)
-        useless = ["nfs-subdir-external-provisioner"] if self._nfs_ends_with_k3s else []
-        return [name for name in components(self.source) if name not in (*there, *useless)]
+        return [name for name in components(self.source) if name not in there]
 
     @cached_property
     def generated_secrets(self) -> list[str]:
@@ -208,16 +213,25 @@ class Home:
         namespaces = {*PlatformNames.global_secrets, *(key.namespace for key in generators)} - {"kube-system"}  # that has the Secrets of K3s itself
         return sorted({key.namespace for key in secrets_to_seed(index, namespaces) if key not in on_talos})
 
-    def talos_serves(self, group: str) -> bool:
-        """Whether Talos has the custom resources of an API group already."""
-        return any(definition["metadata"]["name"].partition(".")[2] == group for definition in self.on_talos.all("CustomResourceDefinition"))
-
     def addresses(self, side: str) -> list[str]:
         """The addresses of the ingress."""
         services = (self.source if side == "source" else self.on_talos).all("Service")
         product = self.products[side == "target"].ingress
         found = (one for one in services if product in one["metadata"]["name"] and value_at(one, "spec.type") == "LoadBalancer")
         return [str(place["ip"]) for one in found for place in value_at(one, "status.loadBalancer.ingress") or [] if place.get("ip")]
+
+
+def once_per_home(compute: Callable[[Home], _Result]) -> Callable[[Home], _Result]:
+    """Keeps the result of a function with its home, as `cached_property` does. Many parts of a plan ask for it."""
+
+    @wraps(compute)
+    def remembered(home: Home) -> _Result:
+        if compute.__qualname__ not in vars(home):
+            vars(home)[compute.__qualname__] = compute(home)
+        result: _Result = vars(home)[compute.__qualname__]
+        return result
+
+    return remembered
 
 
 def work_for_the_owner(home: Home) -> Iterator[str]:
@@ -260,13 +274,13 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     unaccounted, named = home.assignment.unaccounted(), {data.name for data in home.data_without_app}
     if claims := sorted({f"{key.namespace}/{key.name}" for key in unaccounted if key.kind == CLAIM} - named):
         yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {', '.join(claims)}."
-    if pods := [describe(key) for key in unaccounted if key.kind == "Pod"]:
+    if pods := [key.as_in_plans for key in unaccounted if key.kind == "Pod"]:
         yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {', '.join(pods)}."
-    if routes := [describe(key) for key in unaccounted if key.kind not in (CLAIM, "Pod")]:
+    if routes := [key.as_in_plans for key in unaccounted if key.kind not in (CLAIM, "Pod")]:
         yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {', '.join(routes)}."
     copied = {*copied, *secrets_to_seed(home.assignment.index, home.generated_secrets)}
     others = (key for key in home.assignment.keys("unassigned") if key not in home.assignment.index.owners and key.kind != "PersistentVolume")
-    if names := [describe(key) for key in others if not home.assignment.is_essential(key) and key not in copied]:
+    if names := [key.as_in_plans for key in others if not home.assignment.is_essential(key) and key not in copied]:
         yield f"No app uses these objects, so they do not move unless `select` of an app names them: {', '.join(names)}."
     if home.source.unread:
         unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
@@ -288,11 +302,6 @@ def _stopped_dhcp_servers(home: Home) -> Iterator[str]:
     for name, app in apps.items():
         if name in stopped and any(map(serves_dhcp, home.assignment.programs_of(*app.workloads))):
             yield f"{name} serves DHCP, and is down when a machine first starts Talos and needs an address. Let your router serve DHCP meanwhile."
-
-
-def describe(key: ObjectKey) -> str:
-    """An object as `leave-behind` names it."""
-    return "/".join(filter(None, key))
 
 
 def summary(home: Home) -> dict[str, Any]:

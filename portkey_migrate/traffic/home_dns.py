@@ -6,8 +6,6 @@ import re
 from collections.abc import Collection, Iterator
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.platform.carried import carried_settings
-from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.apps.platform.installed import commands_for_talos
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -24,6 +22,8 @@ from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.nodes.k3s_servers import machine_of
+from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
+from portkey_migrate.inspection.platform.planned_copy import copied_by_the_plan
 from portkey_migrate.inspection.storage.nfs import file_servers
 from portkey_migrate.inspection.workloads.known_programs import serves_dns_at_its_node
 from portkey_migrate.systems import helm
@@ -93,7 +93,7 @@ def names_outlast_k3s(context: Context) -> CheckResult:
 
 
 def _custom_dns(context: Context, assignment: Assignment) -> Iterator[CheckResult]:
-    if value_at(assignment.objects.get(CUSTOM_DNS), "data") and CUSTOM_DNS not in carried_settings(context.plan.tasks.values()):
+    if value_at(assignment.objects.get(CUSTOM_DNS), "data") and CUSTOM_DNS not in copied_by_the_plan(context):
         fix = [
             FileEdit("take out of it the files and addresses that end with K3s, and add to the phase, before the apps start:"),
             FileEdit(to_copy="- task: copy-custom-dns"),

@@ -8,7 +8,6 @@ from dataclasses import replace
 from functools import partial
 
 from portkey_migrate.apps.gitops import platforms
-from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.installed import applied_documents
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.checks import check
@@ -19,6 +18,7 @@ from portkey_migrate.core.model import App, Host, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
@@ -38,6 +38,7 @@ from portkey_migrate.inspection.network.routes import (
     rules_of,
     tls_of,
 )
+from portkey_migrate.inspection.platform.planned_copy import copied_by_the_plan
 from portkey_migrate.inspection.platform.product import chosen_name
 from portkey_migrate.systems import cilium, helm
 
@@ -219,13 +220,13 @@ def _cannot_arrive(context: Context, served_by: str) -> bool:
 def _mentioned_by(task: Task) -> str:
     """A task with `copies` brings only those, and the charts of Cilium and Flux have no Gateway."""
     charts = {installation.repository_and_chart[1] for installation in helm.installations(task.commands.run)}
-    return "" if task.copies or charts & {cilium.RELEASE, "flux2"} else f"{task.name} {task.commands.run}"
+    return "" if task.copies or task.method == COPY_PLATFORM or charts & {cilium.RELEASE, "flux2"} else f"{task.name} {task.commands.run}"
 
 
 def _brought_by_tasks(context: Context) -> Iterator[str]:
     """A release with the values of K3s creates the IngressClass that it has there, unless the task names another one."""
     tasks = list(context.plan.tasks.values())
-    yield from map(str, carried_settings(tasks))
+    yield from map(str, copied_by_the_plan(context))
     for document in applied_documents(tasks, context.plan.home):
         if document.get("kind") == "Gateway":
             yield f"{GATEWAY}/{value_at(document, 'metadata.namespace')}/{value_at(document, 'metadata.name')}"

@@ -5,8 +5,8 @@ import re
 import pytest
 import yaml
 
-from portkey_migrate.apps.secrets.writers import SEALING_KEY
 from portkey_migrate.core.model.findings import NEWEST_EDITION
+from portkey_migrate.inspection.objects.writers import SEALING_KEY
 from tests.homes.remedies import blocks, fix_of, manifests_in, pods_of, with_pods
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, of_kustomization, workload

@@ -166,8 +166,12 @@ def copy_of(original: Ref, context: Context, annotations: Sequence[str] = ()) ->
 def replacing(key: ObjectKey, side: str, context: Context, annotations: Sequence[str] = ()) -> Fields:
     """The fields of a patch that gives an object the content which it has on `side`. A patch removes only the fields that it names."""
     new, old = (context.get(key.ref(cluster)).object or {} for cluster in sorted(CLUSTERS, key=lambda cluster: cluster != side))
-    content = {field: value for field, value in old.items() if field not in ("apiVersion", "kind", "metadata", "status", IS_AUTHORITY)}
-    return {**copy_of(key.ref(side), context, annotations), **dict.fromkeys(_removed(content, new))}
+    return {**copy_of(key.ref(side), context, annotations), **dict.fromkeys(removed_fields(old, new))}
+
+
+def removed_fields(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[str]:
+    """The paths in the content of an object that its new form lacks."""
+    return _removed({field: value for field, value in old.items() if field not in ("apiVersion", "kind", "metadata", "status", IS_AUTHORITY)}, new)
 
 
 def _removed(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[str]:

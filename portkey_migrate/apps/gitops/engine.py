@@ -28,6 +28,7 @@ from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.results import CheckResult, skip
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.inspection.platform.planned_copy import has_copy_task, read_fates, with_copies
 from portkey_migrate.inspection.platform.product import ingress_of
 from portkey_migrate.inspection.platform.shared_deployers import recorded_policies
 from portkey_migrate.systems.kube import kube_of
@@ -162,7 +163,8 @@ def folder_request(context: Context, kinds: Sequence[str], *, is_live: bool = Fa
     waiting = {name for name in apps if (is_live and name not in moved) or migration.reached(f"app/{name}", "forgotten")}
     assignment, done = read_assignment(context), done_tasks(context)
     tasks = tasks_for_git(done if is_live else context.plan.tasks.values(), context)
-    request = FolderRequest(assignment, on_talos, context.names("target"), installed_apps(context), waiting, tasks)
+    fates = read_fates(context) if has_copy_task(tasks) else None
+    request = FolderRequest(assignment, on_talos, context.names("target"), installed_apps(context), waiting, tasks, fates=fates)
     request = replace(request, policies=recorded_policies(context), checkout=cast("Checkout", context.systems.get("checkout", NO_CHECKOUT)))
     if not context.has_target:
         return request
@@ -177,7 +179,7 @@ def folder_request(context: Context, kinds: Sequence[str], *, is_live: bool = Fa
 
 
 def tasks_for_git(tasks: Iterable[Task], context: Context) -> list[Task]:
-    return lasting_tasks(tasks, has_monitors=talos_has_monitors(context))
+    return lasting_tasks(with_copies(tasks, context), has_monitors=talos_has_monitors(context))
 
 
 def is_installed_by_the_plan(origin: ObjectKey, context: Context) -> bool:

@@ -22,6 +22,7 @@ from portkey_migrate.core.yaml_writer import document
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 from portkey_migrate.inspection.objects.object_rules import digest_of
+from portkey_migrate.inspection.platform.fates import Fates
 
 #: The name of the root object, and of the ConfigMap in the folder that shows which version of it Git has.
 ROOT = "talos-root"
@@ -47,6 +48,7 @@ class FolderRequest:
     profiles: Mapping[str, str] = field(default_factory=dict)  # of Pod Security on Talos, by namespace
     policies: Mapping[str, Fields] = field(default_factory=dict)  # `recorded_policies`
     checkout: Checkout = NO_CHECKOUT
+    fates: Fates | None = None  # None: no task among `tasks` copies the platform
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,6 @@ from typing import Any
 
 from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.objects.arrival import version_of
-from portkey_migrate.apps.secrets.writers import Values, values_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, containers_of, pod_spec, workload_kind
@@ -24,6 +23,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.inspection.network.route_addresses import object_if_served
 from portkey_migrate.inspection.objects.object_rules import cleaned, comparable, rule_of
+from portkey_migrate.inspection.objects.writers import Values, values_of
 from portkey_migrate.inspection.workloads.images import pins_images
 
 #: It is not enough that Talos has these too: the move would not copy the data, or not stop the Pods on K3s.

@@ -10,7 +10,6 @@ from typing import NamedTuple
 from portkey_migrate.apps.copies.recorded_copies import healthy_when_copied
 from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.secrets.sealing_keys import restart_commands
-from portkey_migrate.apps.secrets.writers import MANAGED, SEALED_SECRET, SEALED_SECRETS, writer_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_of, healthy_conditions
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
@@ -28,6 +27,8 @@ from portkey_migrate.inspection.assignment.assignment import AssignedApp
 from portkey_migrate.inspection.assignment.objects import Object, short_kind
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.objects.object_rules import rule_of
+from portkey_migrate.inspection.objects.writers import MANAGED, SEALED_SECRET, SEALED_SECRETS, writer_of
+from portkey_migrate.inspection.platform.planned_copy import with_copies
 
 #: A value of the result: a sentence about each object that the plan does not accept.
 UNHEALTHY = "unhealthy"
@@ -84,7 +85,7 @@ def health_of_app(subject: str, inventory: AppInventory, context: Context) -> Ch
 
 def health_of_the_platform(context: Context) -> CheckResult:
     """Of the settings that tasks have copied."""
-    done = (task for task in context.plan.tasks.values() if task.copies and context.migration.reached(f"task/{task.name}", "done"))
+    done = with_copies((task for task in context.plan.tasks.values() if context.migration.reached(f"task/{task.name}", "done")), context)
     keys = [key for task in done for key in map(ObjectKey.parse, task.copies) if not is_kubernetes_group(group_and_kind(key.kind)[0])]
     recorded = {key: types for key, types in healthy_when_copied(context).items() if key in keys} if keys else {}
     return _compare(_on_k3s(keys, context) | recorded, subject_of_the_platform(context.plan), context, must_exist=False)

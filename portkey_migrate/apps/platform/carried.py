@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS
-from portkey_migrate.apps.secrets.writers import SEALING_KEY, original_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import NotServed
@@ -15,17 +14,20 @@ from portkey_migrate.core.hints import FileEdit, Fix, arguments, file_lines
 from portkey_migrate.core.model import AppInventory, Task, flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
+from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.objects.writers import SEALING_KEY, original_of
+from portkey_migrate.inspection.platform.planned_copy import copied_by_the_plan, has_copy_task, with_copies
 from portkey_migrate.inspection.platform.provided import task_for_method
 from portkey_migrate.systems import helm
 
 CLUSTER_ISSUER, SECRET_STORE = "ClusterIssuer.cert-manager.io", "ClusterSecretStore.external-secrets.io"
-#: The task of `migrate init` that copies what the owner has added beside the platform.
+#: The usual name of a task that copies single objects.
 COPY_PLATFORM_SETTINGS = "copy-platform-settings"
 
 
@@ -95,8 +97,8 @@ def _is_installed(inventory: AppInventory, context: Context) -> bool:
 def _how_to_copy(keys: Sequence[ObjectKey], context: Context) -> list[Fix]:
     """A repeated task does not bring back a copy that somebody has deleted on Talos."""
     done_without = Fix("to do without it, add it to the app's `leave-behind`")
-    if not carried_settings(context.plan.tasks.values()).isdisjoint(keys):
-        return [Fix("run the task that has it in `copies`. If you have deleted its copy, create it on Talos yourself"), done_without]
+    if not copied_by_the_plan(context).isdisjoint(keys):
+        return [Fix("run the task that copies it. If you have deleted its copy, create it on Talos yourself"), done_without]
     task, entries = COPY_PLATFORM_SETTINGS, [f"- {key}" for key in keys]
     if task in context.plan.tasks:
         edit = [FileEdit(f"add to `copies` of the task {task}:"), *file_lines(*entries)]
@@ -111,7 +113,7 @@ def _mirrors(context: Context) -> Iterator[CheckResult]:
         return
     objects = read_assignment(context, context.app).objects
     keys = (key for key in map(ObjectKey.parse, (*inventory.owned, *inventory.shared)) if key.kind == "Secret" and key in objects)
-    planned = carried_settings(context.tasks_ahead if context.has_target else context.plan.tasks.values())
+    planned = carried_settings(context.tasks_ahead) if context.has_target else copied_by_the_plan(context)
     for key in keys:
         original = original_of(objects[key])
         if original is None or original not in objects or original in planned or (context.has_target and context.exists(original.ref("target"))):
@@ -124,7 +126,7 @@ def _mirrors(context: Context) -> Iterator[CheckResult]:
 def _settings(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     keys = [ObjectKey.parse(name) for name in (*inventory.owned, *inventory.shared)]
-    tasks = context.tasks_ahead if context.has_target else [*context.plan.tasks.values()]
+    tasks = context.tasks_ahead if context.has_target else with_copies(context.plan.tasks.values(), context)
     needed = set[ObjectKey]()
     if keys:
         assignment = read_assignment(context, context.app)
@@ -139,6 +141,8 @@ def _settings(context: Context) -> CheckResult:
     there = {(kind, ObjectMeta(manifest).name) for kind, manifests in lists.items() for manifest in manifests or ()}
     if missing := sorted(str(key).replace("//", "/") for key in needed if lists[key.kind] is not None and (key.kind, key.name) not in there):
         fix = Fix("run a task that has it in `copies`, or create it on Talos. To do without it, add it to `leave-behind.objects`")
+        if not copied_by_the_plan(context).isdisjoint(needed) and has_copy_task(context.plan.tasks.values()):
+            fix = Fix("copy the platform", f"migrate advance task {COPY_PLATFORM}")
         if (task := task_for_method([*context.plan.tasks.values()], GITOPS_KEYS)) and all(name.startswith("Secret/") for name in missing):
             fix = Fix("copy the keys of Sealed Secrets", f"migrate advance {arguments(f'task/{task}')}")
         return block(f"Talos lacks {listed(missing)}, which the app needs", fix, value=len(missing), threshold=0, cluster="target")

@@ -6,25 +6,21 @@ from collections.abc import Iterator
 
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
 from portkey_migrate.apps.objects.health import subject_of_the_platform
-from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE, carried_settings, installation_of
+from portkey_migrate.apps.platform.copy.checks import changes_since_the_copy
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS, objects_of
-from portkey_migrate.apps.secrets import sealing_keys, writers
+from portkey_migrate.apps.secrets import sealing_keys
 from portkey_migrate.apps.secrets.remedies import make_equal
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
-from portkey_migrate.core.hints import FileEdit, Fix, Fixes, arguments, file_lines
+from portkey_migrate.core.hints import FileEdit, Fix, Fixes, arguments
 from portkey_migrate.core.model import CLUSTERS, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import short_kind
-from portkey_migrate.inspection.assignment.reading import read_assignment
-from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.platform.provided import task_for_method
-
-#: Without these, a Secret of Talos works until it expires or changes.
-RENEWING_KINDS = ("Certificate", "Issuer.cert-manager.io", CLUSTER_ISSUER, "SecretStore.external-secrets.io", SECRET_STORE)
 
 
 @check(
@@ -55,7 +51,7 @@ def settings_that_would_end(context: Context) -> Iterator[CheckResult]:
             fix = [*make_equal(original, copy, context)] if key.kind == "Secret" else f"make the same change of {_named(key)} on Talos"
             yield _finding(context, [_named(key)], f"{_named(key)} differs from its copy on Talos, which `migrate` does not replace", fix)
     yield from _sealing_keys(context)
-    yield from _never_copied(context)
+    yield from changes_since_the_copy(context)
 
 
 def _drifts(task: Task, context: Context) -> dict[ObjectKey, Drift]:
@@ -93,28 +89,6 @@ def _sealing_keys(context: Context) -> Iterator[CheckResult]:
         yield _finding(context, unread, f"Sealed Secrets on Talos has not read the key {listed(unread)}", sealing_keys.restart_commands(context))
 
 
-def _never_copied(context: Context) -> Iterator[CheckResult]:
-    """The certificates, issuers and stores of no app and no chart."""
-    planned = carried_settings(context.plan.tasks.values())
-    missing: list[ObjectKey] = []
-    for kind in RENEWING_KINDS:
-        on_k3s = [key for key in map(ObjectKey.of, readable(context, "source", kind) or ()) if key not in planned]
-        on_talos = readable(context, "target", kind) if on_k3s else None
-        missing += sorted(set(on_k3s).difference(map(ObjectKey.of, on_talos))) if on_talos is not None else []
-    unfinished = [task for task in context.plan.tasks.values() if not context.migration.reached(f"task/{task.name}", "done")]
-    for key in missing:
-        assignment = read_assignment(context)
-        if (deployer := assignment.deployers.source_of(key)) and installation_of(deployer, unfinished):
-            continue  # Argo CD renders a chart without a release, and the owner's own template needs no label
-        place, metadata = assignment.places.get(key), assignment.objects.get(key, {}).get("metadata", {})
-        is_of_a_chart = assignment.deployers.release_of(key) or "helm.sh/chart" in metadata.get("labels", ())
-        if place and not place.apps and place.assignment != "left-behind" and not metadata.get("ownerReferences") and not is_of_a_chart:
-            secrets = [_named(secret) for secret in assignment.index.of_kind("Secret") if key in assignment.companions_of(secret)]
-            lines = file_lines("- task: copy-later-settings", "  copies:", *(f"  - {name}" for name in (*secrets, _named(key, short=False))))
-            fix = [Fix("add it to `leave-behind.objects`, or to `copies` of a task, such as this one before the end of K3s:"), *lines]
-            yield _finding(context, [_named(key)], f"Talos lacks {_named(key)}, so its Secrets are not renewed there", fix)
-
-
 def _finding(context: Context, objects: list[str], what: str, fix: Fixes, *, is_certain: bool = False) -> CheckResult:
     return report(context, "settings", objects, what, fix, subject=subject_of_the_platform(context.plan), is_certain=is_certain, cluster="both")
 
@@ -123,5 +97,5 @@ def _repeat(task: Task) -> Fix:
     return Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
 
 
-def _named(key: ObjectKey, *, short: bool = True) -> str:
-    return "/".join(filter(None, (short_kind(key) if short else key.kind, key.namespace, key.name)))
+def _named(key: ObjectKey) -> str:
+    return key._replace(kind=short_kind(key)).as_in_plans

@@ -10,10 +10,9 @@ from portkey_migrate.apps.copies.node_ports import require_free_node_ports
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of, was_copied, with_record
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import NOBODY, RETURNED, ReturnFields
-from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS, AddCustomDns, RestartCoreDns
+from portkey_migrate.apps.platform.custom_dns import AddCustomDns, RestartCoreDns
 from portkey_migrate.apps.secrets.sealing_keys import ReadSealingKeys
 from portkey_migrate.apps.secrets.steps import CopySecret, KeepValues
-from portkey_migrate.apps.secrets.writers import EXTERNAL_SECRET, FROM_OTHER_OBJECTS, SEALING_KEY, writer_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.core.errors import Blocked, SendRefused
@@ -27,6 +26,8 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.inspection.assignment.field_managers import managers_of
 from portkey_migrate.inspection.assignment.objects import ObjectIndex, ObjectMeta
 from portkey_migrate.inspection.objects.object_rules import rule_of
+from portkey_migrate.inspection.objects.writers import EXTERNAL_SECRET, FROM_OTHER_OBJECTS, SEALING_KEY, writer_of
+from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
 
 #: Secrets that belong to one cluster.
 _NOT_COPIED = (ACCOUNT_TOKEN, "helm.sh/release.v1", "bootstrap.kubernetes.io/token")

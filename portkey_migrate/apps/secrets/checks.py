@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
 from portkey_migrate.apps.secrets.steps import is_replaced
 from portkey_migrate.core.checks import WITH_DATA, check
@@ -19,6 +18,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import visible
+from portkey_migrate.inspection.objects import writers
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 

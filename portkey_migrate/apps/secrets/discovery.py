@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from portkey_migrate.apps.secrets.writers import KUBERNETES, Values, values_of, writer_of
 from portkey_migrate.apps.workloads.members import Workload
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.references import settings_of
+from portkey_migrate.inspection.objects.writers import KUBERNETES, Values, values_of, writer_of
 
 
 def required_secrets(workload: Workload, assignment: Assignment) -> Iterable[ObjectKey]:

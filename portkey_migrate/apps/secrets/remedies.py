@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
 from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
-from portkey_migrate.apps.secrets import writers
-from portkey_migrate.apps.secrets.writers import Values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.objects import writers
+from portkey_migrate.inspection.objects.writers import Values
 
 SEAL_FOR_BOTH = "Seal it with the key of K3s, which lacks the keys that Talos adds"
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.patch_commands import kubectl_lines
-from portkey_migrate.apps.secrets.writers import SEALING_KEY
 from portkey_migrate.apps.workloads.restarts import Restart
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
@@ -19,6 +18,7 @@ from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.platform_parts import product_of_image
 from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.objects.writers import SEALING_KEY
 from portkey_migrate.systems.kube import kube_of
 
 _USUAL_CONTROLLER = Ref("target", "Deployment", "kube-system", "sealed-secrets-controller")

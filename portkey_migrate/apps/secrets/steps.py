@@ -8,9 +8,7 @@ from typing import ClassVar
 
 from portkey_migrate.apps.copies.copying import replacing
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of, has_changed_on_talos, was_copied, with_record
-from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
-from portkey_migrate.apps.secrets.writers import Values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, identifying_fields
 from portkey_migrate.core.errors import Blocked
@@ -19,6 +17,8 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
 from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.objects import writers
+from portkey_migrate.inspection.objects.writers import Values
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 
 _HELM_REVISION = "helm.sh/release.v1"

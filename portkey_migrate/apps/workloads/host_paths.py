@@ -29,6 +29,10 @@ _ON_TALOS = re.compile(
 )
 
 
+def is_on_talos(path: str) -> bool:
+    return path == LOCALTIME or (bool(_ON_TALOS.fullmatch(path)) and not _OF_OLD_SYSTEM.fullmatch(path))
+
+
 @check(real_case="../apps/workloads/test_host_paths.py::test_path_of_the_node", reads=("source",), sources="facts/talos#paths-of-the-host")
 def host_paths_exist_on_talos(context: Context) -> CheckResult:
     """Talos has each `hostPath` of the app that is neither copied nor left behind."""
@@ -61,7 +65,7 @@ def _problems(context: Context, key: ObjectKey, spec: Mapping[str, Any]) -> Iter
         elif is_zone_path(path):
             advice = "use an image with tzdata, and remove the mount" if inventory.timezone else name_the_zone(context)
             yield block(f"{key.name} mounts {path}, and Talos has no time zones", advice)
-        elif (_OF_OLD_SYSTEM.fullmatch(path) or not _ON_TALOS.fullmatch(path)) and path not in (*left_behind, *data_folders(spec)):
+        elif not is_on_talos(path) and path not in (*left_behind, *data_folders(spec)):
             instead = " (its socket is /run/containerd/containerd.sock)" if "/run/k3s/containerd" in path else ""
             fix = file_lines(
                 "# remove the mount. For an empty folder", "# in its place, add to the app in phases/apps.yaml:", f"leave-behind: [{path}]"

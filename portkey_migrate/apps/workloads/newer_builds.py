@@ -32,7 +32,7 @@ from portkey_migrate.core.model import Change, Fields, Member, Ref, Side, value_
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
-from portkey_migrate.inspection.workloads.images import digest, digests_of, pins_images
+from portkey_migrate.inspection.workloads.images import digest, digests_of, pins_images, short_reference
 
 DIGESTS = "digests"  # a value of a result: by workload, what `running_tags` has returned
 _TAG = "pulled_tag"  # a value of the result of `PullTag`
@@ -115,8 +115,8 @@ def _other_user(context: Context, tag: str) -> str:
     own_names = {*map(_name_of, own)}
     for pod in context.list("source", "Pod"):
         containers = containers_of(own_template(pod)["spec"])
-        images = (_short(container["image"]) for container in containers if container.get("imagePullPolicy") != "Always")
-        if _short(tag) in images and _name_of(pod) not in own_names and not value_at(pod, MADE_BY_FIELD):
+        images = (short_reference(container["image"]) for container in containers if container.get("imagePullPolicy") != "Always")
+        if short_reference(tag) in images and _name_of(pod) not in own_names and not value_at(pod, MADE_BY_FIELD):
             return _name_of(pod)
     return ""
 
@@ -125,16 +125,13 @@ def _name_of(pod: Spec) -> str:
     return f"Pod {pod['metadata']['namespace']}/{pod['metadata']['name']}"
 
 
-def _short(image: str) -> str:
-    """An image without the parts that a runtime adds by default."""
-    return image.removeprefix("docker.io/").removeprefix("library/").removesuffix(":latest")
-
-
 def _nodes_with_tag(context: Context, build: NewerBuild) -> Iterator[str]:
     """A node lists only its largest images, so those count too on which the app has run."""
     ran_on = set[str]().union(*_before_the_move(context, NODES_WITH_IMAGES).values())
     for node in filter(is_node_ready, context.list("source", "Node")):
-        lists_it = any(_short(build.tag) in map(_short, image.get("names") or ()) for image in value_at(node, "status.images") or ())
+        lists_it = any(
+            short_reference(build.tag) in map(short_reference, image.get("names") or ()) for image in value_at(node, "status.images") or ()
+        )
         if lists_it or not ran_on or node["metadata"]["name"] in ran_on:
             yield node["metadata"]["name"]
 

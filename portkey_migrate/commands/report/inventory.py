@@ -14,6 +14,14 @@ from portkey_migrate.core.text import count
 _SECTIONS = {"shared": "Shared", "platform": "Platform", "left-behind": "Left behind", "unassigned": "Unassigned"}
 #: The keys of volumes without a claim, as the screen calls them.
 _FOLDERS = {"hostPath": "hostPath", "nfs": "NFS", "smb": "SMB"}
+_FATES = {
+    "moves": "move with an app",
+    "copied": "are copied with the platform",
+    "recreated": "are created again by a controller",
+    "replaced": "are replaced by Talos' own",
+    "stays": "stay for a reason",
+    "": "have no fate in the plan",
+}
 _ROLES = ("workload", "claim", "route", "")
 _COLUMNS = (Column(""), Column(""), Column("", folds=True, below=True))
 Row = tuple[str, str, str]
@@ -61,6 +69,7 @@ class InventoryPage(NamedTuple):
                 known = notes.get(f"{kind_name(found['group'], found['kind'])}/{found['namespace']}/{found['name']}", {})
                 stays = found.get("role") == "claim" and not apps  # a way says how a volume moves
                 note = [", ".join(() if stays else known), found.get("product"), f"for {', '.join(apps)}" if assignment == "shared" else ""]
+                note.append(_fate(found) if wide or assignment == "platform" else "")
                 kind = "Claim" if found["kind"] == "PersistentVolumeClaim" and apps else found["kind"]
                 row = (kind, f"{found['namespace']}/{found['name']}".lstrip("/"), "; ".join(filter(None, note)))
                 rows[assignment, apps[0] if assignment == "app" else ""].append(row)
@@ -80,6 +89,8 @@ class InventoryPage(NamedTuple):
             *(f"{counts[name]} {title.lower()}" for name, title in _SECTIONS.items()),
         ]
         yield Line(f"K3s has {count(len(objects), 'object')}: {', '.join(parts)}.{'' if wide else ' `-o wide` lists all of them.'}")
+        fates = Counter(found.get("fate", "") for found in objects)
+        yield Line(f"Of these, {', '.join(f'{fates[fate]} {words}' for fate, words in _FATES.items() if fates[fate])}.")
         for kind, reason in self.content["unread"].items():
             yield Line(f"The objects of kind {kind} are unknown: {reason}", prefix="! ")
         if blocked := [app["name"] for app in apps if app["blockedBy"]]:
@@ -95,3 +106,9 @@ class InventoryPage(NamedTuple):
 
 def _table(rows: list[Row]) -> list[Block]:
     return [Table(_COLUMNS, tuple(rows))] if rows else []
+
+
+def _fate(found: Mapping[str, Any]) -> str:
+    """The section of an app says that its objects move."""
+    fate = found.get("fate", "no fate")
+    return "" if fate == "moves" else f"{fate}: {found['reason']}" if "reason" in found else fate

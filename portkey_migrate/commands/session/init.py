@@ -47,7 +47,7 @@ from portkey_migrate.planning.home import Home, changes, summary, warnings, work
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.order.obstacles import about_groups, obstacles_of
 from portkey_migrate.planning.order.order import SOAK
-from portkey_migrate.planning.platform import installs
+from portkey_migrate.planning.platform import copied, doubts
 from portkey_migrate.planning.talos import schematics
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
@@ -274,8 +274,8 @@ def obstacles(home: Home, connections: Connections) -> list[Obstacle]:
 
 def _warnings(home: Home) -> list[str]:
     commits = (f"A commit is needed: {commit.change}." for commit in needed_commits(home))
-    found = [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *commits, *installs.doubts(home)]
-    found += (f"Left behind, because {reason}: {listed(names, 8)}." for reason, names in installs.not_copied(home).items())
+    found = [*warnings(home, carried_settings(copied.planned_tasks(home))), *refusals(home), *commits, *doubts.of_platform(home)]
+    found += (f"Left behind, because {reason}: {listed(names, 8)}." for reason, names in copied.not_copied(home).items())
     return [*work_for_the_owner(home), *found, *about_groups(home.order), *_limits_of_the_strategy(home)]
 
 

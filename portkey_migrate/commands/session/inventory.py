@@ -4,17 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from portkey_migrate.apps.platform.seed import objects_of
 from portkey_migrate.core.errors import Unreachable
-from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model import Plan, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.data.discovery import list_mounts
 from portkey_migrate.inspection.assignment.assignment import Assignment, Place
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, read_cluster
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS, rules_of
+from portkey_migrate.inspection.platform.fates import Fate, Fates
+from portkey_migrate.inspection.platform.planned_copy import terms_of
 from portkey_migrate.moves.readiness.look_ahead import LookAhead
 from portkey_migrate.moves.subjects.subjects import Subjects
 
@@ -28,7 +32,8 @@ def read(subjects: Subjects, undecided: Sequence[str]) -> dict[str, Any]:
     for task in subjects.plan.tasks.values():
         with suppress(Unreachable):  # the assignment names a kind that cannot be listed
             copied.update(objects_of(task, context))
-    return overview(assignment, subjects.plan, blockers, undecided, copied)
+    on_talos = read_cluster(context, "target") if context.has_target else None
+    return overview(assignment, subjects.plan, blockers, undecided, copied, on_talos)
 
 
 def overview(
@@ -37,6 +42,7 @@ def overview(
     blockers: Mapping[str, Sequence[tuple[str, str]]],
     undecided: Sequence[str] = (),
     copied: Collection[ObjectKey] = (),
+    on_talos: ClusterObjects | None = None,
 ) -> dict[str, Any]:
     """The content of the document.
 
@@ -57,9 +63,14 @@ def overview(
         }
         for name, app in assignment.apps.items()
     ]
+    terms = terms_of(plan, on_talos or ClusterObjects.from_manifests(()))
+    found = Fates(assignment, replace(terms, tasks=[*terms.tasks, Task("", "", copies=tuple(map(str, copied)))]))
+    fates = {key: found.of(key) for key in assignment.objects}
+    copied = {key for key, fate in fates.items() if fate.way == "copied"}
     return {
         "apps": apps,
-        "objects": [_object(key, place, assignment) for key, place in _places(assignment, copied).items()],
+        "components": [{"name": one.name, "fate": fates[one.workloads[0]].way, "workloads": [*map(str, one.workloads)]} for one in found.components],
+        "objects": [_object(key, place, fates[key], assignment) for key, place in _places(assignment, copied).items()],
         "volumes": [mount.data() for mount in list_mounts(assignment, plan)],
         "hosts": _hosts(assignment),
         "unread": dict(assignment.unread),
@@ -75,11 +86,13 @@ def _places(assignment: Assignment, copied: Collection[ObjectKey]) -> dict[Objec
     return {**assignment.places, **dict.fromkeys(settings, Place("platform"))}
 
 
-def _object(key: ObjectKey, place: Place, assignment: Assignment) -> dict[str, Any]:
+def _object(key: ObjectKey, place: Place, fate: Fate, assignment: Assignment) -> dict[str, Any]:
     (group, kind), index = group_and_kind(key.kind), assignment.index
     role = "workload" if key in index.workloads else "route" if key.kind in ROUTE_KINDS else "claim"
     details = {
         "role": role if assignment.is_essential(key) else "",
+        "fate": fate.way,
+        "reason": fate.reason,
         "product": place.reason,
         "owner": str(index.owners.get(key, "")),
     }

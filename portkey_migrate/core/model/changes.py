@@ -176,5 +176,10 @@ class ObjectKey(NamedTuple):
     def ref(self, side: str) -> Ref:
         return Ref(side, *self)
 
+    @property
+    def as_in_plans(self) -> str:
+        """As `copies` and `leave-behind` name the object: without an empty namespace."""
+        return "/".join(filter(None, self))
+
     def __str__(self) -> str:
         return "/".join(self)

@@ -92,6 +92,8 @@ FINDINGS: dict[str, Row] = {
     "pull-without-dns": Risk(7, "a DNS server that pulls its image at each start, if its volume goes to another node", "workload"),
     "node-port-range": Loss(7, "a `hostPort`, or a port of a Service at a node's IP address, that Cilium reserves for node ports", "port"),
     "vlan-filter": Risk(7, "a VLAN whose traffic Cilium drops", ""),
+    "component": Risk(7, "a workload of the platform that needs a directory, a node or an image that Talos lacks", "workload"),
+    "missing": Risk(7, "an object of K3s that Talos lacks without a reason", "object"),
     "pool-overlap": Risk(7, "a load balancer pool that contains a VIP, or the IP address of a node, a gateway or a Service of K3s", "address"),
 }
 

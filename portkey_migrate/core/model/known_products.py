@@ -1,6 +1,6 @@
 """The products that a cluster's platform can have. Each has one row, by which its images, its API groups and its drivers are recognized.
 
-The charts and their repositories are those that each project documents. Where K3s runs a chart itself, `migrate init` uses that release.
+A product is copied as it runs, unless its row has `by_chart` or `stays_on_k3s`. The repositories are those that each project documents.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ class Product(NamedTuple):
 
     name: str  # also of its Helm release, its namespace and its task
     images: str = ""  # the ends of their names. A pattern matches whole parts of the path, so `reflector` is not `mdns-reflector`
-    repository: str = ""  # of its chart; "": it is installed only if K3s names one
+    repository: str = ""  # of its chart, if Talos gets it from one
     versions: Versions = Versions("")  # facts/platform-components#versions-of-charts
     groups: str = ""  # each with its subgroups; `Kind.group` if other products share the group
     drivers: Mapping[str, str] = {}  # a pattern for provisioners and CSI drivers → their storage, as plans and screens name it
@@ -34,15 +34,20 @@ class Product(NamedTuple):
     without_release: tuple[tuple[str, Any], ...] = ()  # values with which the chart does what the manifests of the product do
     privileged: bool = False  # its Pods use the host, which Talos allows only in a namespace with a label
     why: str = ""  # a comment in the plan
-    manifests: tuple[str, ...] = ()  # directories for `kubectl apply --kustomize`, instead of a chart
+
+    @property
+    def by_chart(self) -> bool:
+        """Whether Talos needs it in another form than K3s has it, for good."""
+        return bool(self.repository)
+
+    @property
+    def words(self) -> list[str]:
+        """Those by which the name of a task or a chart tells that it installs this product."""
+        return [word for word in (self.name, self.chart, self.also_named) if word]
 
 
 _TALOS_PATHS = [{"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": ["/var/mnt/local-path-provisioner"]}]
-_SNAPSHOTTER = "https://github.com/kubernetes-csi/external-snapshotter"
-#: A chart for each earlier minor version of Flux, with that version. A newer Flux no longer serves the APIs that an older cluster has in Git.
-_OLDER_FLUX = {"2.9.2": "2.0.1", "2.11.1": "2.1.2", "2.12.4": "2.2.3", "2.13.0": "2.3.0", "2.14.1": "2.4.0", "2.15.0": "2.5.1", "2.16.4": "2.6.4",
-               "2.17.2": "2.7.5", "2.18.3": "2.8.5"}  # fmt: skip
-#: An image belongs to the first row that matches it. Those that need no decision are installed in this order.
+#: An image belongs to the first row that matches it. Charts are installed in this order.
 ROWS = (
     Product("coredns", "coredns coredns-coredns k8s-dns-node-cache", stays_on_k3s=True),
     Product("cilium", "cilium/* cilium-cilium cilium-operator*", "https://helm.cilium.io", Versions("1.20.5", has_run="1.20.5"), "cilium.io",
@@ -60,7 +65,10 @@ ROWS = (
     Product("multus", "multus-cni", acts_outside=True),
     Product("istio", "istio/pilot istio/proxyv2 istio/ztunnel istio/install-cni", acts_outside=True),
     Product("linkerd", "linkerd/*", acts_outside=True),
-    Product("tailscale-operator", "tailscale/k8s-operator", acts_outside=True),
+    Product("tailscale-operator", "tailscale/k8s-operator", groups="tailscale.com", acts_outside=True, resources_act_outside=True),
+    Product("twingate-operator", "twingate/kubernetes-operator", groups="twingate.com", acts_outside=True, resources_act_outside=True),
+    Product("argocd-image-updater", "argocd-image-updater", acts_outside=True),
+    Product("flux-operator", "flux-operator", groups="fluxcd.controlplane.io", acts_outside=True, resources_act_outside=True),
     Product("rook", "rook/ceph ceph/ceph", "https://charts.rook.io/release", chart="rook-ceph", also_named="ceph", versioned_image="ceph",
             drivers={"*rbd.csi.ceph.com": "ceph-rbd", "*cephfs.csi.ceph.com": "cephfs"},  # Rook puts its namespace before these
             groups="ceph.rook.io", acts_outside=True, resources_act_outside=True, keeps_state=True, privileged=True,
@@ -68,7 +76,7 @@ ROWS = (
     Product("cephcsi", "cephcsi/*", acts_outside=True),
     Product("openebs", "openebs/*", acts_outside=True),
     Product("democratic-csi", "democratic-csi", acts_outside=True),
-    Product("velero", "velero/*", acts_outside=True),
+    Product("velero", "velero/*", groups="velero.io", title="Velero", acts_outside=True, resources_act_outside=True),
     Product("rancher", "rancher/rancher rancher/rancher-* rancher/fleet rancher/fleet-agent", groups="management.cattle.io",
             acts_outside=True, resources_act_outside=True, keeps_state=True),
     Product("kyverno", "kyverno/*", acts_outside=True),
@@ -78,8 +86,8 @@ ROWS = (
     Product("node-problem-detector", "node-problem-detector", acts_outside=True),
     Product("gha-runner-scale-set-controller", "gha-runner-scale-set-controller", groups="actions.github.com",
             title="the Actions Runner Controller", acts_outside=True, resources_act_outside=True),
-    Product("prometheus-operator", "prometheus-operator", "https://prometheus-community.github.io/helm-charts", groups="monitoring.coreos.com",
-            title="the Prometheus operator", chart="kube-prometheus-stack", acts_outside=True, why="what moves later, as an app, gets 0 replicas"),
+    Product("prometheus-operator", "prometheus-operator", groups="monitoring.coreos.com", title="the Prometheus operator",
+            chart="kube-prometheus-stack", acts_outside=True),
     Product("kube-state-metrics", "kube-state-metrics", acts_outside=True),
     Product("node-exporter", "node-exporter", acts_outside=True),
 
@@ -93,26 +101,20 @@ ROWS = (
             also_named="local-path", storage_classes="local-path", privileged=True,
             overrides=(("nodePathMap", _TALOS_PATHS, "Talos allows to write only below /var"),),
             without_release=(("storageClass.provisionerName", "rancher.io/local-path"),)),
-    Product("nfs-subdir-external-provisioner", "nfs-subdir-external-provisioner nfs-client-provisioner",
-            "https://kubernetes-sigs.github.io/nfs-subdir-external-provisioner/", Versions("4.0.18", program="4.0.2"),
-            drivers={"*nfs-subdir*": "nfs"}, privileged=True),
-    Product("csi-driver-nfs", "nfsplugin", "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts", Versions("4.13.0"),
-            drivers={"*nfs.csi.k8s.io": "nfs"}, versioned_image="nfsplugin", privileged=True),
+    Product("nfs-subdir-external-provisioner", "nfs-subdir-external-provisioner nfs-client-provisioner", drivers={"*nfs-subdir*": "nfs"}),
+    Product("csi-driver-nfs", "nfsplugin", drivers={"*nfs.csi.k8s.io": "nfs"}, versioned_image="nfsplugin"),
     Product("longhorn", "longhornio/* longhornio-*", "https://charts.longhorn.io", Versions("1.10.2"), "longhorn.io",
             {"*driver.longhorn.io": "longhorn"}, "Longhorn", versioned_image="longhorn-manager", storage_classes="longhorn longhorn-static",
             keeps_state=True, privileged=True, why="needs the Talos extensions iscsi-tools and util-linux-tools"),
-    Product("snapshot-controller", "snapshot-controller snapshot-validation-webhook", versions=Versions("v8.2.0", program="8.0.1"),
-            groups="snapshot.storage.k8s.io", title="the snapshot controller", why="snapshots of volumes, which VolSync needs",
-            manifests=(_SNAPSHOTTER + "/client/config/crd?ref={version}", _SNAPSHOTTER + "/deploy/kubernetes/snapshot-controller?ref={version}")),
-    Product("volsync", "backube/volsync", "https://backube.github.io/helm-charts/", Versions("0.14.0"), "volsync.backube", title="VolSync",
-            resources_act_outside=True),
-    Product("cert-manager", "cert-manager-* trust-manager", "https://charts.jetstack.io", Versions("v1.19.3", has_run="v1.21.3"), "cert-manager.io",
-            versioned_image="cert-manager-controller", overrides=(("installCRDs", True, "Talos lacks the definitions"),)),
-    Product("external-secrets", "external-secrets", "https://charts.external-secrets.io", Versions("0.20.4", has_run="0.16.2"),
-            "external-secrets.io", title="External Secrets"),
-    Product("sealed-secrets", "sealed-secrets-controller", "https://bitnami.github.io/sealed-secrets",
-            Versions("2.18.5", has_run="2.19.3", program="0.36.6"), "bitnami.com", title="Sealed Secrets", versioned_image="controller",
-            without_release=(("fullnameOverride", "sealed-secrets-controller"),)),
+    Product("snapshot-controller", "snapshot-controller snapshot-validation-webhook", groups="snapshot.storage.k8s.io",
+            title="the snapshot controller"),
+    Product("volsync", "backube/volsync", groups="volsync.backube", title="VolSync", resources_act_outside=True),
+    Product("cert-manager", "cert-manager-* trust-manager", versions=Versions("v1.19.3", has_run="v1.21.3"), groups="cert-manager.io",
+            versioned_image="cert-manager-controller"),
+    Product("external-secrets", "external-secrets", versions=Versions("0.20.4", has_run="0.16.2"), groups="external-secrets.io",
+            title="External Secrets"),
+    Product("sealed-secrets", "sealed-secrets-controller", versions=Versions("2.18.5", has_run="2.19.3"), groups="bitnami.com",
+            title="Sealed Secrets", versioned_image="controller"),
     Product("csi-driver-smb", "smbplugin", drivers={"*smb.csi.k8s.io": "smb"}),
     Product("node-feature-discovery", "node-feature-discovery", groups="nfd.k8s-sigs.io"),
     Product("device-plugin", "*-device-plugin intel-gpu-plugin intel-deviceplugin-operator"),
@@ -128,16 +130,13 @@ ROWS = (
     Product("contour", "projectcontour/contour", groups="projectcontour.io", title="Contour"),
     Product("nginx-ingress", "nginx/nginx-ingress"),
     Product("haproxy-ingress", "haproxytech/kubernetes-ingress haproxy-ingress"),
-    Product("traefik", "traefik library-traefik", "https://traefik.github.io/charts", Versions("41.3.0", has_run="40.2.0", program="3.7.11"),
-            "traefik.io traefik.containo.us", title="Traefik"),
-    Product("ingress-nginx", "ingress-nginx/* nginx-ingress-controller", "https://kubernetes.github.io/ingress-nginx",
-            Versions("4.15.1", program="1.15.1"), versioned_image="controller"),
-    Product("argocd", "argoproj/argocd argocd-image-updater", "https://argoproj.github.io/argo-helm",
-            Versions("9.5.21", has_run="9.5.21", program="3.4.3"), "Application.argoproj.io ApplicationSet.argoproj.io AppProject.argoproj.io",
-            title="Argo CD", resources_act_outside=True, chart="argo-cd", why="without Applications, so it deploys nothing yet"),
-    Product("flux-system", "fluxcd/* flux-operator", "https://fluxcd-community.github.io/helm-charts",
-            Versions("2.19.1", program="2.9.5", older=_OLDER_FLUX), "fluxcd.io", title="Flux", resources_act_outside=True, chart="flux2",
-            also_named="flux", versioned_image="controller", why="without a GitRepository, so it deploys nothing yet"),
+    Product("traefik", "traefik library-traefik", versions=Versions("41.3.0", has_run="40.2.0"), groups="traefik.io traefik.containo.us",
+            title="Traefik"),
+    Product("ingress-nginx", "ingress-nginx/* nginx-ingress-controller", versioned_image="controller"),
+    Product("argocd", "argoproj/argocd", versions=Versions("9.5.21", has_run="9.5.21"), title="Argo CD", chart="argo-cd",
+            groups="Application.argoproj.io ApplicationSet.argoproj.io AppProject.argoproj.io", resources_act_outside=True),
+    Product("flux-system", "fluxcd/*", groups="fluxcd.io", title="Flux", resources_act_outside=True, chart="flux2", also_named="flux",
+            versioned_image="controller"),
 )  # fmt: skip
 PRODUCTS = {product.name: product for product in ROWS}
 #: By the name of a program or a chart.

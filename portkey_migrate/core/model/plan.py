@@ -282,6 +282,7 @@ class Plan:
     pod_files_left_behind: tuple[str, ...] = ()  # each as NAMESPACE/WORKLOAD:/PATH, without a slash at its end
     not_copied: Mapping[str, str] = field(default_factory=dict)  # an object beside the platform → why it stays on K3s
     carried_components: tuple[str, ...] = ()
+    left_components: tuple[str, ...] = ()
     acceptances: tuple[Acceptance, ...] = ()
     has_accept_losses: bool = True  # False: the operator has to add that key before its first line
     edition: int = 0  # 0: the plan has neither this key nor `accept-losses`, as those of 0.2.0

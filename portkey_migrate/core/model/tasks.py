@@ -19,6 +19,8 @@ PLACEHOLDER = re.compile(r"(?<![{$])\{(?!end\})([a-z]+)\}(?!\})")
 VALUES_OF_K3S = re.compile(r"k3s:((?:release|Application|HelmChartConfig)/[a-z0-9-]+/[a-z0-9.-]+)")
 #: The method of a task with the key `copies`.
 COPY_SETTINGS = "copy-settings"
+#: The task that copies the components of K3s, and the one that completes their Helm releases after the apps.
+COPY_PLATFORM, COPY_HELM_RELEASES = "copy-platform", "copy-helm-releases"
 
 #: The strategies: apps and machines move one after the other, or all apps stop, every machine gets Talos, and then all start there.
 ROLLING, ALL_AT_ONCE = "rolling", "all-at-once"
@@ -90,3 +92,4 @@ class CopiedObjects:
 
     objects: tuple[str, ...]  # KIND/NAMESPACE/NAME; of `migrate finish` with SYSTEM/ before it
     side: Side = "target"  # only a trial can have its objects on K3s
+    later: tuple[str, ...] = ()  # further ones, which need the running workloads among `objects`

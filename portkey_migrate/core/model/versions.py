@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from typing import NamedTuple
 
 
@@ -13,7 +12,6 @@ class Versions(NamedTuple):
     proposed: str  # unless K3s runs one that Talos can get
     has_run: str = ""  # the newest whose program has run; "": none
     program: str = ""  # the version of the program in the proposed chart; "": charts have the number of their program
-    older: Mapping[str, str] = {}  # charts for earlier minor versions of the program, each with that version
 
 
 DATE = "2026-12-29"

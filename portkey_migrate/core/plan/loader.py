@@ -189,6 +189,7 @@ class _Loader:
             relay_image=migration.relay_image,
             connection_wait=migration.connection_wait,
             carried_components=tuple(name for name, choice in migration.components.items() if choice == "carry"),
+            left_components=tuple(name for name, choice in migration.components.items() if choice == "leave"),
             not_copied={name: reason for reason, names in migration.not_copied.items() for name in names},
             copy_kinds=tuple(migration.copy_kinds),
             leave_behind={

@@ -110,6 +110,8 @@ _OPERATED = frozenset(
 )
 #: Kinds that start Pods for a while, for a backup or a certificate. They would be workloads only during that time.
 _OCCASIONAL = frozenset({"Job", "ReplicationSource", "ReplicationDestination", "Certificate", "Ingress", "Service", CLAIM})
+#: Their controller can run a proxy for each, and makes that again on Talos.
+_SERVED_BY_PROXIES = frozenset({"Gateway.gateway.networking.k8s.io", "GatewayClass.gateway.networking.k8s.io"})
 #: Owners that deploy or host an object without running it.
 _NO_OWNERS = frozenset({"Node", "Namespace", "Application", "ApplicationSet", "Kustomization", "HelmRelease", "Addon", "CustomResourceDefinition"})
 
@@ -258,7 +260,7 @@ class ObjectIndex:
             return value_at(manifest, "status.phase") not in ("Succeeded", "Failed") and not manifest["metadata"].get("ownerReferences")
         if key.kind in CONTROLLERS or key.kind in _OPERATED:
             return True
-        if key.kind in _OCCASIONAL or "." not in key.kind:
+        if key.kind in _OCCASIONAL | _SERVED_BY_PROXIES or "." not in key.kind:
             return False
         below = self.children.get(key, ())
         return any(child.kind in CONTROLLERS or (child.kind == "Pod" and self.owners[child].kind != "Job") for child in below)

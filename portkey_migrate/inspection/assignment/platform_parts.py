@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.known_products import ROWS
+from portkey_migrate.core.model.known_products import ROWS, products_of_kind
 from portkey_migrate.inspection.assignment.deployers import K3S_CHART, Deployers
 from portkey_migrate.inspection.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, ObjectMeta, Pods, prefixes, short_kind
 from portkey_migrate.inspection.assignment.references import References, subjects_of
@@ -36,7 +36,7 @@ _KINDS = frozenset(_KIND_NAMES.split())
 _GROUPS = tuple(f".{group}" for group in chain.from_iterable(product.groups.split() for product in ROWS if product.keeps_state))
 _RENAMED_KINDS = frozenset({"Replica", "IPAddressPool", "CiliumLoadBalancerIPPool"})  # of those groups, but with a bare name
 #: The label of the proxies that the operator of Tailscale creates. They have no owner, because their route can be in another namespace.
-_MADE_FOR_TAILSCALE = "tailscale.com/managed"
+MADE_FOR_TAILSCALE = "tailscale.com/managed"
 
 
 @cache
@@ -54,12 +54,14 @@ def main_image(pods: Pods) -> str:
 
 def is_platform_object(key: ObjectKey, index: ObjectIndex) -> bool:
     """Whether an object that is no workload belongs to the cluster itself, even if an app refers to it."""
+    return short_kind(key) in _KINDS or key.kind.endswith(_GROUPS) or key.kind in _RENAMED_KINDS or is_of_kubernetes(key, index)
+
+
+def is_of_kubernetes(key: ObjectKey, index: ObjectIndex) -> bool:
+    """Whether Kubernetes or K3s has made an object for its own work."""
     manifest = index.objects[key]
     return (
-        short_kind(key) in _KINDS
-        or key.kind.endswith(_GROUPS)
-        or key.kind in _RENAMED_KINDS
-        or "kubernetes.io/bootstrapping" in ObjectMeta(manifest).labels
+        "kubernetes.io/bootstrapping" in ObjectMeta(manifest).labels
         or (key.kind in ("ClusterRole", "ClusterRoleBinding") and key.name.startswith("system:"))
         or (key.kind == "PriorityClass" and key.name.startswith("system-"))
         or (key.kind, key.name) == ("ConfigMap", "kube-root-ca.crt")
@@ -110,10 +112,12 @@ def _product(key: ObjectKey, index: ObjectIndex, references: References) -> str:
         return "prometheus"
     if is_platform_object(key, index):
         return next((product for pods in templates if (product := product_of_image(main_image(pods)))), short_kind(key).lower())
+    if any(MADE_FOR_TAILSCALE in ObjectMeta(index.objects[part]).labels for part in (key, *index.children.get(key, ()))):
+        return "tailscale-operator"
+    if not key.namespace:  # an app is selected by its namespace
+        return next((product.name for product in products_of_kind(key.kind)), "operator")
     if not templates:
         return ""
-    if _MADE_FOR_TAILSCALE in ObjectMeta(index.objects[key]).labels:
-        return "tailscale-operator"
     product = product_of_image(main_image(templates[0]))
     serves_the_lan = product == "coredns" and key.namespace != "kube-system"
     return "" if serves_the_lan else product or _role(key, templates, references)

@@ -9,13 +9,15 @@ from collections.abc import Sequence
 from itertools import chain
 
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.model import EXPORTED, Ref, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.known_products import of_driver, products_of_kind
 from portkey_migrate.core.model.results import CheckResult, block, skip
-from portkey_migrate.systems import helm
+from portkey_migrate.inspection.platform.components import installs
+from portkey_migrate.inspection.platform.planned_copy import with_copies
 
 _ON_K3S = ("prepared", "quiesced", EXPORTED)  # the states of an app before it needs Talos, if everything moves at once
 
@@ -33,7 +35,8 @@ def _subjects_before(context: Context, subject: str) -> list[str]:
 def tasks_before(context: Context, subject: str) -> list[Task]:
     """The tasks that the phases have before a subject arrives on Talos, and that are not done."""
     earlier = _subjects_before(context, subject)
-    return [task for name, task in context.plan.tasks.items() if f"task/{name}" in earlier and not context.migration.reached(f"task/{name}", "done")]
+    tasks = (task for name, task in context.plan.tasks.items() if f"task/{name}" in earlier and not context.migration.reached(f"task/{name}", "done"))
+    return with_copies(tasks, context)
 
 
 def look_ahead(context: Context, subject: str) -> None:
@@ -65,15 +68,14 @@ def task_for_product(tasks: Sequence[Task], name: str) -> str:
     of_volumes, _ = of_driver(name)
     words = [] if name.endswith("k8s.io") else name.split(".")[-2:-1]
     if known := [of_volumes] if of_volumes is not None else products_of_kind(name):
-        words = [word for word in chain.from_iterable((product.name, product.chart, product.also_named) for product in known) if word]
-    return next((task.name for task in tasks if any(_installs(task, word) for word in words)), "")
+        words = [*chain.from_iterable(product.words for product in known)]
+    return next((task.name for task in tasks if any(installs(task, word) for word in words) or _copies_product(task, name, words)), "")
 
 
-def _installs(task: Task, product: str) -> bool:
-    names = [installation.repository_and_chart[1] for installation in helm.installations(task.commands.run)]
-    if task.name.startswith(("install-", "carry-")):
-        names.append(task.name)
-    return any(f"-{product}-" in f"-{name}-" for name in names)
+def _copies_product(task: Task, name: str, words: Sequence[str]) -> bool:
+    """Whether a task copies a CSI driver of this name, or a workload that is named after its product."""
+    keys = map(ObjectKey.parse, task.copies)
+    return any(key == ("CSIDriver", "", name) or (key.kind in OWNERS and any(word in key.name for word in words)) for key in keys)
 
 
 def task_for_class(context: Context, kind: str, name: str) -> str:
@@ -89,7 +91,7 @@ def task_for_class(context: Context, kind: str, name: str) -> str:
 
 def task_for_pool(tasks: Sequence[Task]) -> str:
     """The task that gives Talos addresses for its Services."""
-    with_pool = (task for task in tasks if _installs(task, "metallb") or "ciliumloadbalancerippool" in str(task.commands.done))
+    with_pool = (task for task in tasks if installs(task, "metallb") or "ciliumloadbalancerippool" in str(task.commands.done))
     return next((task.name for task in with_pool), "")
 
 

@@ -20,6 +20,11 @@ def digest(reference: str) -> str:
     return reference.partition("@")[2]
 
 
+def short_reference(image: str) -> str:
+    """An image without the parts that a runtime adds by default."""
+    return image.removeprefix("docker.io/").removeprefix("library/").removesuffix(":latest")
+
+
 def images_by_container(pods: Mapping[str, Any]) -> dict[str, str]:
     return {str(one["name"]): str(one["image"]) for one in containers_of(pods)}
 

@@ -8,6 +8,8 @@ from itertools import chain
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.objects.health import health_of_app, health_of_the_platform
+from portkey_migrate.apps.platform.copy.checks import platform_can_be_copied
+from portkey_migrate.apps.platform.copy.comparison import missing_on_talos
 from portkey_migrate.apps.platform.later_settings import settings_that_would_end
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -33,11 +35,13 @@ _CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot
 
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES, causes=("unassigned",))
 def everything_is_assigned(context: Context) -> CheckResult:
-    """Each workload, claim and route of K3s moves or is left behind by the plan. Talos has the newest keys and settings, and all are healthy."""
+    """Each object of K3s gets to Talos, or stays for a reason. Talos has the newest keys and settings, and all are healthy."""
     result = _unassigned(context)
-    if not result.passes or not context.can_ask_talos:
+    if not result.passes:
         return result
-    results = [*settings_that_would_end(context), health_of_the_platform(context)]
+    if not context.can_ask_talos:
+        return worst_of([*missing_on_talos(context)], result)
+    results = [*missing_on_talos(context), *settings_that_would_end(context), health_of_the_platform(context)]
     for subject in (f"app/{name}" for name in context.plan.apps):
         inventory = context.migration.recorded(subject) if context.migration.reached(subject, "routed") else None
         results += [health_of_app(subject, inventory, context)] if isinstance(inventory, AppInventory) else []
@@ -80,13 +84,13 @@ def plan_can_finish(context: Context) -> CheckResult:
     # `begin-downtime` has a row for each check of a conversion. When it asks again after its question, this check stands for them.
     has_rows = plan.moves_at_once and plan_can_finish.id not in context.results
     other_nodes = () if has_rows else context.migration.ahead().obstacles(but=context.subject)
-    return worst_of([result, *_certificates_of_traefik(context), _applications_reach_talos(context), *other_nodes], result)
+    return worst_of([result, *_obstacles_of_the_platform(context), _applications_reach_talos(context), *other_nodes], result)
 
 
-def _certificates_of_traefik(context: Context) -> list[CheckResult]:
-    """Their task runs only when Talos has a Traefik, which is after the first conversion."""
-    result = traefik_certificates_can_move(context)
-    return [] if result.passes else [result]
+def _obstacles_of_the_platform(context: Context) -> list[CheckResult]:
+    """The tasks that copy it, and the certificates of its Traefik, run only after the first conversion."""
+    results = (run(context).caused_by(run.id) for run in (platform_can_be_copied, traefik_certificates_can_move))
+    return [result for result in results if not result.passes]
 
 
 def _applications_reach_talos(context: Context) -> CheckResult:

@@ -8,7 +8,6 @@ from typing import Any
 from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.gitops.engine import GitOps
 from portkey_migrate.apps.gitops.folder import ROOT
-from portkey_migrate.apps.secrets.writers import Values, values_of
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, MADE_BY, STAND_IN_FIELD
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -17,6 +16,7 @@ from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.object_rules import rule_of
+from portkey_migrate.inspection.objects.writers import Values, values_of
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.traffic.addresses.ingress_services import SECOND_SERVICE
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS
@@ -46,7 +46,7 @@ class Contents:
         self._not_in_git = engine.not_in_git(cluster)
         deployed = {key for key in cluster if self._deployers.source_of(key)} - self._not_in_git
         self._from_git = {*ahead, *engine.releases_of_the_owner(cluster), *deployed}
-        self._lasting = [key for key in self._index.keys if self._lasts(key) and self._lasts(ObjectKey("Namespace", "", key.namespace))]
+        self._lasting = [key for key in self._index.keys if self.lasts(key)]
 
     def comes_from_git(self, key: ObjectKey | None) -> bool:
         """Whether Git has an object, or the owner's own description of a Helm release."""
@@ -93,11 +93,18 @@ class Contents:
     def from_elsewhere(self) -> list[ObjectKey]:
         """The workloads and routes that no GitOps engine deploys, and that are not saved. Those of a Helm release are given as that release."""
         keys = (key for key in self._lasting if (key in self._index.workloads and key.kind != "Pod") or key.kind in ROUTE_KINDS)
-        own = (key for key in keys if key not in self._from_git and not self._has_owner(key) and str(key) not in _OF_TALOS)
+        own = (key for key in keys if key not in self._from_git and not self._has_owner(key))
         found = {self._deployers.release_of(key) or key for key in own if not (self._is_only_here(key) and self._is_saved(key))}
         return sorted(key for key in found - self._from_git if key.kind not in self._engine.folder_kinds)
 
-    def _lasts(self, key: ObjectKey) -> bool:
+    def is_among(self, installation: ObjectKey, keys: Collection[ObjectKey]) -> bool:
+        """Whether an entry of `from_elsewhere` is one of these objects, or the Helm release of one."""
+        return installation in keys or any(self._deployers.release_of(key) == installation for key in keys if key in self._index.workloads)
+
+    def lasts(self, key: ObjectKey) -> bool:
+        """Whether an object outlives this migration, and does not belong to this one cluster."""
+        if str(key) in _OF_TALOS or (key.namespace and not self.lasts(ObjectKey("Namespace", "", key.namespace))):
+            return False
         manifest = self.cluster.get(key)
         is_temporary = key.name.startswith("pm-") and key in self._copied and key not in self._from_git
         return not (is_temporary or key.name.startswith(_NOT_REBUILT) or value_at(manifest, "metadata.deletionTimestamp"))

@@ -14,9 +14,10 @@ from portkey_migrate.apps.gitops.engine import GitOps, done_tasks, objects_on_ta
 from portkey_migrate.apps.gitops.folder import ROOT, TalosFolder, path_of
 from portkey_migrate.apps.gitops.takeover import engine_of
 from portkey_migrate.apps.local_time.mounts import CONFIG_MAP_SUFFIX
-from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
+from portkey_migrate.apps.platform.custom_dns import COREFILE, is_extended
 from portkey_migrate.apps.platform.installed import InstalledRelease, installed_releases, planned_profiles
 from portkey_migrate.core.cluster.context import Context, begun_apps
+from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.model import Plan, Ref, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
@@ -26,6 +27,9 @@ from portkey_migrate.core.time_zones import is_utc
 from portkey_migrate.inspection.assignment.deployers import K3S_CHART
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, read_cluster, short_kind
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
+from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
+from portkey_migrate.inspection.platform.planned_copy import has_copy_task
+from portkey_migrate.moves.rebuild import components
 from portkey_migrate.moves.rebuild.contents import Contents
 from portkey_migrate.moves.rebuild.platform import Platform, for_the_shell, text_of, values_file
 
@@ -41,6 +45,7 @@ class Needs(NamedTuple):
     installations: Sequence[str] = ()  # what the owner has to install
     tasks: Sequence[str] = ()  # of the plan, whose commands the page lacks
     unread: Sequence[str] = ()  # kinds that Talos has not listed, so that these lists can be incomplete
+    components: Sequence[str] = ()  # the workloads of the copied platform, which the page saves with their objects
 
 
 class Rebuild(NamedTuple):
@@ -80,10 +85,14 @@ def rebuild_of(
     contents, root = Contents(cluster, engine, folder.deploys if folder else ()), folder.root if folder else _root_in(cluster, engine)
     deployer = root or next((cluster[key] for key in sorted(cluster) if key.kind in engine.folder_kinds), None)
     platform = Platform(tasks, releases, contents, plan.home, deployer["metadata"]["namespace"] if deployer else "")
-    saved = {key: _stage_of(key, engine) for key in contents.to_save()} | dict.fromkeys(contents.generated(), "generated")
-    elsewhere = [key for key in contents.from_elsewhere() if not platform.installs(key)]
+    copied = components.objects_to_save(contents, plan) if has_copy_task(tasks) else set()
+    singles = [key for key in contents.to_save() if key.kind == "Secret" or key not in copied]
+    lists = components.saved_lists(copied.difference(singles), contents)
+    saved = {key: _stage_of(key, engine) for key in singles} | dict.fromkeys(contents.generated(), "generated")
+    elsewhere = [key for key in contents.from_elsewhere() if not platform.installs(key) and not contents.is_among(key, copied)]
     values = [f"{key.namespace}/{key.name}" for key in platform.values_to_save]
     needs = Needs([*map(_named, saved)], values, [*map(_named, elsewhere)], [*platform.other_tasks], sorted(cluster.unread))
+    needs = needs._replace(components=[_named(key) for key in sorted(copied) if key.kind in OWNERS])
     readme = render(
         _TEMPLATE,
         {"values_file": values_file, "for_kubectl": _for_kubectl},
@@ -95,14 +104,16 @@ def rebuild_of(
         commands="\n".join(map(for_the_shell, platform.commands)),
         charts_of_k3s=[task.name for task in tasks if task.method == K3S_CHART],
         saved=saved,
+        lists=lists,
         with_cluster_ip=[*filter(contents.has_cluster_ip, saved)],
         local_zone="" if is_utc(plan.source.timezone) else plan.source.timezone,
         zone_files=[key for key in saved if key.kind == "ConfigMap" and key.name.endswith(CONFIG_MAP_SUFFIX)],
-        has_custom_dns=CUSTOM_DNS in saved,
+        has_custom_dns=CUSTOM_DNS in cluster or is_extended(cluster.get(COREFILE)),
         addresses=contents.addresses_of_services(),
     )
     namespaces = text_of(contents.namespaces(planned_profiles(tasks, plan.home)))
-    return Rebuild(path_of(root) if root else "", {README: readme, "namespaces.yaml": namespaces, **platform.files}, needs)
+    files = {README: readme, "namespaces.yaml": namespaces, **platform.files, **{found.file: text_of(found.objects) for found in lists}}
+    return Rebuild(path_of(root) if root else "", files, needs)
 
 
 def _root_in(cluster: ClusterObjects, engine: GitOps) -> Object | None:

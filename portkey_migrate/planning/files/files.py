@@ -13,6 +13,7 @@ from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import API_VERSION, Selector, value_at
 from portkey_migrate.core.model.findings import NEWEST_EDITION
+from portkey_migrate.core.model.known_products import PRODUCTS
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.model.ways import COPY
@@ -32,14 +33,14 @@ from portkey_migrate.planning.files.connection_wait import connection_wait_lines
 from portkey_migrate.planning.files.example import example_folder
 from portkey_migrate.planning.files.folders import may_keep_a_disk, method_line, volume_lines
 from portkey_migrate.planning.files.phases import Phase, Row, phases
-from portkey_migrate.planning.home import Home, describe, left_out
+from portkey_migrate.planning.home import Home, left_out
 from portkey_migrate.planning.k3s.apps import FoundApp
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.planning.k3s.networks import networks_of
 from portkey_migrate.planning.k3s.products import unusual_names
 from portkey_migrate.planning.order.order import SOAK
 from portkey_migrate.planning.order.order_patches import order_files
-from portkey_migrate.planning.platform import cilium, gitops, ingress, installs, talos_pools
+from portkey_migrate.planning.platform import charts, cilium, copied, doubts, gitops, ingress, installs, talos_pools
 from portkey_migrate.planning.platform.addresses import AT_NODES, serves_at_nodes
 from portkey_migrate.planning.platform.running_versions import kubernetes_for_talos
 from portkey_migrate.planning.talos import machine_patches, schematics
@@ -103,8 +104,8 @@ def migration(home: Home) -> str:
             *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
         ]
     lines += [*_node_names(home), *relocations.decision_lines(home), *_components(home), *_leave_behind(home), *_not_copied(home)]
-    missing = [*left_out(home, carried_settings(installs.planned_tasks(home))), *installs.doubts(home)]
-    missing += [*ingress.doubts(home, installs.releases(home)), *schematics.doubts(home), *machine_patches.doubts(home)]
+    missing = [*left_out(home, carried_settings(copied.planned_tasks(home))), *doubts.of_platform(home)]
+    missing += [*ingress.doubts(home), *schematics.doubts(home), *machine_patches.doubts(home)]
     if missing:
         lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
     return _text(lines)
@@ -117,25 +118,24 @@ def _node_names(home: Home) -> list[str]:
 
 
 def _names_on_talos(home: Home) -> dict[str, str]:
-    """An Argo CD that the plan installs keeps the namespace that it has on K3s."""
+    """A copied Argo CD keeps the namespace that it has on K3s."""
     names = unusual_names(home.target, home.products[1]) if home.target is not None else {}
-    for release in installs.releases(home):
-        if release.component.name == "argocd" and release.namespace != PlatformNames.argocd_namespace:
-            names["argocd-namespace"] = release.namespace
+    for component in (component for component in copied.components(home) if PRODUCTS["argocd"] in component.products):
+        if component.workloads[0].namespace != PlatformNames.argocd_namespace:
+            names["argocd-namespace"] = component.workloads[0].namespace
     return names
 
 
 def _components(home: Home) -> list[str]:
-    lines = []
-    for other in installs.others(home):
-        comment = f"{listed([key.name for key in other.workloads])}; {other.way}"
-        lines.append("  " + entry(other.name, decide(other.choices), comment))
+    undecided = (component for component in copied.components(home) if component.needs_decision)
+    lines = [f"  {entry(one.name, decide(['carry', 'leave']), listed([key.name for key in one.workloads]))}" for one in undecided]
+    lines += [f"  {entry(name, 'leave', reason)}" for name, reason in copied.left_by_init(home, copied.fates(home).terms).items()]
     return ["", "components: # one that you carry runs on both clusters until K3s ends, also if it acts outside them", *lines] if lines else []
 
 
 def _not_copied(home: Home) -> list[str]:
     lines = []
-    for reason, names in installs.not_copied(home).items():
+    for reason, names in copied.not_copied(home).items():
         lines += [f"  {value(reason)}:", *(f"    - {value(name)}" for name in names)]
     return ["", "not-copied: # your objects beside the platform that stay on K3s. To move one, add it to `copies` of a task", *lines] if lines else []
 
@@ -149,7 +149,7 @@ def _leave_behind(home: Home) -> list[str]:
         if key.kind == CLAIM:
             names[CLAIMS].add(f"{key.namespace}/{key.name}")
         else:
-            names["objects"].add(describe(key))
+            names["objects"].add(key.as_in_plans)
     lines = [line for key, found in names.items() for line in (f"#   {key}:", *(f"#     - {value(name)}" for name in sorted(found)))]
     return ["", "# No app takes this to Talos. Uncomment what may be lost with K3s.", "# leave-behind:", *lines] if lines else []
 
@@ -184,9 +184,9 @@ def _new_cluster(home: Home) -> Iterator[str]:
         nodes = home.source.all("Node")
         example = f"local:iso/nocloud-{vms[0].architecture}.iso"
         yield "  " + entry("iso", decide(f"the ISO that {SCHEMATIC} names, once it is in Proxmox, such as {example}"))
-        copied = [mount for mount in home.mounts if mount.way == COPY and mount.apps]
-        claims = sum(quantity(mount.size) for mount in copied)
-        with_longhorn = LONGHORN in (home.products[1].volumes, *(mount.storage for mount in copied))
+        moved = [mount for mount in home.mounts if mount.way == COPY and mount.apps]
+        claims = sum(quantity(mount.size) for mount in moved)
+        with_longhorn = LONGHORN in (home.products[1].volumes, *(mount.storage for mount in moved))
         disk = max(disk_for(claims + image_bytes(nodes, home.source.all("Pod")), with_longhorn=with_longhorn), _SMALLEST_DISK)
         yield "  " + entry("disk", disk, "GiB; for all copied claims when they are full. `migrate preflight` measures them" if claims else "GiB")
 
@@ -246,7 +246,7 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
     lines += [f"    {line}" for line in memory_lines(home.assignment, app.name)]
     if app.installed:
         with_history = "Talos has it with 0 replicas. To give up the history of Prometheus, take that out of `select`"
-        alone = "each cluster has its own Prometheus, and on Talos its Alertmanager has 0 replicas"
+        alone = "Talos has its own Prometheus, whose Alertmanager needs 0 replicas"
         lines.append(f"    installed: true # {with_history if any(key.kind == PROMETHEUS for key in app.workloads) else alone}")
     if proposal.uncopied_folders:
         advice = "Otherwise put their files into a volume claim"
@@ -336,16 +336,16 @@ def _task_key(key: str, data: Any) -> list[str]:
 
 def _manifests(home: Home) -> Iterator[tuple[str, str]]:
     label = {"pod-security.kubernetes.io/enforce": "privileged"}
-    for other in (None, *installs.others(home)):
-        if privileged := installs.privileged_namespaces(home, other):
-            documents = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": label}} for name in privileged]
-            yield installs.namespaces_file(other), _documents("Namespaces whose Pods may use their node, as all Pods of K3s may.", documents)
-    if metallb := next((release for release in installs.releases(home) if release.component.name == "metallb"), None):
+    if privileged := charts.privileged_namespaces(home):
+        documents = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": label}} for name in privileged]
+        yield installs.NAMESPACES_FILE, _documents("Namespaces whose Pods may use their node, as all Pods of K3s may.", documents)
+    if metallb := next((release for release in charts.releases(home) if release.component.name == "metallb"), None):
         yield "talos/addresses.yaml", _documents(_ADDRESSES, talos_pools.for_metallb(home, metallb.namespace))
     if home.converts_machines:
         values = (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8") + cilium.values_of_the_home(home)
-        if gateways := cilium.gateway_documents(home):
-            yield cilium.GATEWAYS_FILE, _documents("The Gateways of K3s, without the addresses that they ask for there.", gateways)
+        if addresses := cilium.published_definitions(home).values():
+            lines = ["# The CRDs of the Gateway API that Cilium needs.", "resources:", *(f"  - {value(address)}" for address in addresses)]
+            yield f"{cilium.SOURCES_OF_DEFINITIONS}/kustomization.yaml", _text(lines)
         if serves_at_nodes(home):
             yield "talos/cilium.yaml", values + AT_NODES
             return

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from portkey_migrate.core.model import EXPORTED, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.known_products import PRODUCTS
-from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, TALOS_RUNS
+from portkey_migrate.core.model.tasks import TALOS_RUNS
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.planning.files import relocations, retirement
@@ -19,6 +19,7 @@ from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.order.search import Wave
 from portkey_migrate.planning.platform import gitops, ingress, installs, talos_pools
 from portkey_migrate.planning.platform.addresses import kept, serves_at_nodes
+from portkey_migrate.planning.platform.charts import KUBECTL
 from portkey_migrate.planning.platform.installs import Item
 from portkey_migrate.planning.platform.platform_services import ending_with_k3s
 from portkey_migrate.traffic.home_dns import dns_servers
@@ -114,6 +115,7 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> li
         *each("protected", [app for app in others if app not in for_logins]),
         *(names if keeps_records else []),  # nobody has to wait for its question
         *each(""),
+        *installs.tasks_after_apps(home),
         *gitops.tasks_after_apps(home),
     ]
     return [
@@ -126,12 +128,7 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> li
 
 
 def _platform(home: Home) -> list[Item]:
-    """Traefik gets its certificates before any later task copies a route, for which it would order one."""
     items = list(installs.tasks(home))
-    if ingress.carries_certificates(home, installs.releases(home)):
-        after_traefik = [number for number, item in enumerate(items, 1) if "traefik" in str(item.values.get("run"))]
-        comment = "those that it has ordered; it runs again when K3s has renewed one"
-        items.insert(max(after_traefik, default=0), Item({"task": COPY_TRAEFIK_CERTIFICATES}, comment))
     if talos_pools.has_several_networks(home) and not home.all_at_once:
         items.append(Item({"task": "services-are-in-their-networks", "done": "services-keep-their-networks"}, "before they get any route"))
     return items
@@ -145,9 +142,7 @@ def _preparation(home: Home) -> Iterator[Row]:
     if home.converts_machines:  # the checks of the apps would refuse them only after K3s has lost a machine
         checks = {commit.task: commit.check for commit in needed_commits(home) if commit.task}
         yield from (Item({"task": task, "done": check}, "prints the lines to commit") for task, check in checks.items())
-    yield from installs.questions(home)
-    if home.converts_machines or installs.releases(home):
-        yield Item({"task": "download-charts"}, "and renders them, so that no installation depends on a chart repository")
+    yield from installs.preparation(home)
     yield from relocations.tasks_on_k3s(home)
     if any(machine.vm for machine in home.machines):
         yield Item({"task": "vm-snapshots"}, "one snapshot of each VM")
@@ -174,12 +169,12 @@ def _network(home: Home, first: str) -> Iterator[Row]:
     ]  # fmt: skip
     why = "nodes become ready only with a network"
     if serves_at_nodes(home):
-        done = [*installs.KUBECTL, "--namespace=kube-system", "get", "daemonset/cilium"]
+        done = [*KUBECTL, "--namespace=kube-system", "get", "daemonset/cilium"]
         yield Item({"task": "install-cilium", "run": cilium, "done": done, "timeout": "15m"}, why)
         return
-    pool = [*installs.KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/load-balancer.yaml"]
+    pool = [*KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/load-balancer.yaml"]
     yield Item({"task": "addresses-are-free", "ask": installs.ADDRESSES.format(file="talos/load-balancer.yaml")})
-    done = [*installs.KUBECTL, "get", "ciliumloadbalancerippool/talos", "ciliuml2announcementpolicy/all"]
+    done = [*KUBECTL, "get", "ciliumloadbalancerippool/talos", "ciliuml2announcementpolicy/all"]
     yield Item({"task": "install-cilium", "run": [cilium, pool], "done": done, "timeout": "15m"}, why)
 
 
@@ -189,6 +184,7 @@ def _joined(machines: Sequence[str]) -> list[Row]:
 
 def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     """`machines`: those that are converted in this phase."""
+    yield from installs.tasks_after_apps(home)
     yield from gitops.tasks_after_apps(home)
     has_names = any(app.hosts for app in home.apps)
     of_ingress, staying = ingress.addresses(home) if has_names else ([], [])

@@ -23,9 +23,12 @@ from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.k3s.products import component_of
 
-_SEED_THE_PLATFORM = ("seed-global-secrets", "seed-ceph-access", "copy-traefik-certificates", "services-are-in-their-networks")
+_SEED_THE_PLATFORM = (
+    *("seed-global-secrets", "seed-ceph-access", "copy-traefik-certificates", "services-are-in-their-networks"),
+    *("platform-fits-talos", "copy-platform", "copy-helm-releases"),
+)
 _INGRESSES = ("traefik", "ingress-nginx")
-_INSTALL_WHAT_THE_LAB_HAS = tuple(f"install-{product}" for product in (*_INGRESSES, "metallb", LOCAL_PATH, NFS, ARGOCD, FLUX))
+_INSTALL_WHAT_THE_LAB_HAS = tuple(f"install-{product}" for product in ("metallb", LOCAL_PATH))
 #: The main storage of a cluster → its class in the lab. Any other has volumes that only this cluster can use, as local-path does.
 _CLASSES = {NFS: NFS_CLASS, CEPH_RBD: CEPH_CLASS}
 _POOL = 10  # addresses for Services

@@ -58,6 +58,7 @@ class FoundApp:
     addresses: tuple[str, ...]  # of its Services of type LoadBalancer, and their `externalIPs`
     moving_addresses: tuple[str, ...] = ()  # those of them that move with it, if Talos has a pool
     carries_device: bool = False  # a Pod has a device that a person can plug into another machine
+    installed: bool = False  # Talos has it from elsewhere, with 0 replicas
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -70,8 +71,7 @@ class FoundApp:
         return unsaved if len(unsaved) == len(self.claims) else [claim for claim in unsaved if claim.way != REMOUNT]
 
     @property
-    def installed(self) -> bool:
-        """Whether it belongs to a larger installation, of which each cluster has its own: an Alertmanager beside its Prometheus."""
+    def has_alertmanager(self) -> bool:
         return any(key.kind == "Alertmanager" for key in self.workloads)
 
 

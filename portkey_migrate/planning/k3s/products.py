@@ -11,7 +11,7 @@ from typing import NamedTuple
 from portkey_migrate.core.cluster.names import ARGOCD, is_default_class
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.known_products import PRODUCTS, ROWS, of_driver
+from portkey_migrate.core.model.known_products import PRODUCTS, of_driver
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.inspection.assignment.objects import Object, pod_template
 from portkey_migrate.inspection.assignment.platform_parts import main_image, product_of_image
@@ -22,12 +22,9 @@ from portkey_migrate.planning.k3s.contents import Contents
 NONE = "none"
 #: The components that create volumes.
 STORAGE = ("local-path-provisioner", "nfs-subdir-external-provisioner", "longhorn")
-#: Those that both clusters can run, so that Talos gets them without a decision. In the order in which they are installed.
-COMPONENTS = tuple(product for product in ROWS if product.images and not (product.acts_outside or product.stays_on_k3s))
 #: These are installed only as K3s has them, never with the defaults of their charts.
 ROOK = PRODUCTS["rook"]
 ROOK_CLUSTER = ROOK._replace(chart="rook-ceph-cluster")
-MONITORING = PRODUCTS["prometheus-operator"]
 
 
 def component_of(workload: Object) -> str:

@@ -4,30 +4,27 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Any
 
 from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.core.cluster.programs import image_name
-from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import entry
-from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
-from portkey_migrate.inspection.network.route_addresses import GATEWAY, GATEWAY_CLASS, is_served_by_cilium
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.inspection.network.route_addresses import GATEWAY, is_served_by_cilium
 from portkey_migrate.inspection.network.routes import GATEWAY_API
-from portkey_migrate.inspection.objects.object_rules import cleaned
 from portkey_migrate.inspection.workloads.known_programs import VPN
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.networks import cilium_settings
-from portkey_migrate.planning.platform.addresses import kept, serves_at_nodes
+from portkey_migrate.planning.platform.addresses import serves_at_nodes
 from portkey_migrate.systems.cilium import USUAL_NODE_PORTS
-from portkey_migrate.systems.helm import address_requests, texts_in
 from portkey_migrate.traffic.addresses.closed_ports import ports_of_nodes, value_that_opens
 from portkey_migrate.traffic.addresses.pools import addresses_of_machines
 
-GATEWAYS_FILE = "talos/gateways.yaml"
-CLASS_SETTINGS = "CiliumGatewayClassConfig.cilium.io"
+#: A kustomization with the addresses of the CRDs of the Gateway API, and the file into which they are downloaded.
+SOURCES_OF_DEFINITIONS = "talos/gateway-api"
+DEFINITIONS_FILE = f"{SOURCES_OF_DEFINITIONS}/downloaded.yaml"
 #: What the proposed Cilium needs (facts/cilium#gateways).
 GATEWAY_API_VERSION = "v1.6.3"
 _REQUIRED = ("backendtlspolicies", "gatewayclasses", "gateways", "grpcroutes", "httproutes", "referencegrants", "tlsroutes")
@@ -41,6 +38,19 @@ _GATEWAY_VALUES = {
     "gateway-api-service-externaltrafficpolicy": "externalTrafficPolicy",
     "gateway-api-use-remote-address": "useRemoteAddress",
     "gateway-api-xff-num-trusted-hops": "xffNumTrustedHops",
+}
+#: The keys of `cilium-config` that an owner has turned on with values of their own.
+_FEATURES = {
+    "enable-bgp-control-plane": "BGP",
+    "enable-ingress-controller": "its ingress controller",
+    "enable-wireguard": "WireGuard",
+    "enable-ipsec": "IPsec",
+    "enable-host-firewall": "the host firewall",
+    "enable-egress-gateway": "egress gateways",
+    "enable-ipv4-egress-gateway": "egress gateways for IPv4",
+    "enable-bandwidth-manager": "the bandwidth manager",
+    "enable-local-redirect-policy": "local redirect policies",
+    "enable-ipv6": "IPv6",
 }
 _FOR_FORWARDERS = "bpf-lb-sock-hostns-only"
 _FORWARDS = re.compile(f"{VPN}|istio/|linkerd/|kubevirt/")
@@ -83,8 +93,12 @@ def doubts(home: Home) -> Iterator[str]:
         yield f"On Talos, packets that {listed(names)} forwards reach no Service, until Cilium has the value `socketLB.hostNamespaceOnly: true`."
     if gateways(home) and cilium_settings(home.source).get("gateway-api-hostnetwork-enabled") == "true":
         yield "The Gateways listen on the network of the nodes of K3s. On Talos each gets a Service of type LoadBalancer instead."
-    if names := [f"{key.namespace}/{key.name}" for key in with_new_addresses(home)]:
-        yield f"Gateway {listed(names)} asks for an address of K3s. Talos gets it without that request, from {GATEWAYS_FILE}."
+    on_k3s = cilium_settings(home.source)
+    lost = [feature for setting, feature in _FEATURES.items() if on_k3s.get(setting) == "true" and on_talos.get(setting) != "true"]
+    lost += ["Hubble"] if any(key.name.startswith("hubble-") for key in home.assignment.platform if key not in home.on_talos.cluster) else []
+    if lost:
+        place = "talos/cilium.yaml" if home.converts_machines else "the Cilium of Talos"
+        yield f"These parts of Cilium end with K3s, unless you add their values to {place}: {', '.join(lost)}."
 
 
 # ---- Gateways ----
@@ -94,13 +108,6 @@ def gateways(home: Home) -> list[ObjectKey]:
     """The Gateways that Cilium serves on K3s, if the plan installs Cilium."""
     keys = home.assignment.index.of_kind(GATEWAY) if home.converts_machines else ()
     return [key for key in keys if is_served_by_cilium(key, home.assignment.objects)]
-
-
-def will_serve(key: ObjectKey, home: Home) -> bool:
-    """Whether the Cilium of the plan is the controller of a Gateway or a class, or reads a setting of these."""
-    if key.kind in (GATEWAY, GATEWAY_CLASS) and not is_served_by_cilium(key, home.assignment.objects):
-        return False
-    return (key.kind == CLASS_SETTINGS or key.kind.endswith(GATEWAY_API)) and bool(gateways(home))
 
 
 def published_definitions(home: Home) -> dict[str, str]:
@@ -116,30 +123,3 @@ def published_definitions(home: Home) -> dict[str, str]:
         is_experimental = on_k3s.get(name, {}).get(f"{GATEWAY_API}/channel") == "experimental"
         found[keys[name].name] = f"{_PUBLISHED}/{'experimental' if is_experimental else 'standard'}/{GATEWAY_API}_{name}.yaml"
     return found
-
-
-def _requests(gateway: Object) -> dict[str, Any]:
-    """The fields with which a Gateway asks for an address, as paths with their texts."""
-    content = {"spec": gateway["spec"]}
-    found = {path: flatten(content)[path] for path in address_requests(content)}
-    if addresses := value_at(gateway, "spec.addresses"):
-        found["spec.addresses"] = [address.get("value", "") for address in addresses]
-    return found
-
-
-def with_new_addresses(home: Home) -> list[ObjectKey]:
-    """The Gateways that ask for an address which no pool of Talos has. A copy would get none."""
-    asking = {key: requests for key in gateways(home) if (requests := _requests(home.assignment.objects[key]))}
-    return [key for key, requests in asking.items() if serves_at_nodes(home) or not kept(home).issuperset(texts_in(requests))]
-
-
-def gateway_documents(home: Home) -> list[dict[str, Any]]:
-    """The content of `GATEWAYS_FILE`."""
-    keys = with_new_addresses(home)
-    namespaces = sorted({key.namespace for key in keys})
-    documents: list[dict[str, Any]] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in namespaces]
-    for key in keys:
-        gateway = home.assignment.objects[key]
-        head = {"apiVersion": f"{GATEWAY_API}/v1", "kind": "Gateway", "metadata.name": key.name, "metadata.namespace": key.namespace}
-        documents.append(unflatten(head | {path: value for path, value in cleaned(key.kind, gateway).items() if path not in _requests(gateway)}))
-    return documents

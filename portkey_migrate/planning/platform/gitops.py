@@ -8,16 +8,15 @@ from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.gitops.folder import FOR_GIT, FolderRequest, TalosFolder
 from portkey_migrate.apps.gitops.platforms import GITOPS_ENGINES
-from portkey_migrate.apps.platform.temporary_values import REMOVE_ZERO_REPLICAS, lasting_tasks
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.inspection.assignment.objects import Object
-from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.platform import monitoring
-from portkey_migrate.planning.platform.installs import Item, planned_tasks
+from portkey_migrate.planning.home import Home, once_per_home
+from portkey_migrate.planning.platform import copied
+from portkey_migrate.planning.platform.installs import Item
 
 
 def files(home: Home) -> dict[str, str]:
@@ -30,8 +29,6 @@ def files(home: Home) -> dict[str, str]:
 
 
 def tasks_after_apps(home: Home) -> Iterator[Item]:
-    if monitoring.for_talos(home):
-        yield Item({"task": REMOVE_ZERO_REPLICAS}, "else the next `helm upgrade` would stop the monitoring")
     if _takes_over(home):
         yield Item({"task": GIT_TAKES_OVER}, "waits until you have committed what `migrate git` writes")
 
@@ -44,10 +41,11 @@ def _takes_over(home: Home) -> bool:
     return folder is not None and (folder.has_root or bool(folder.to_prepare))
 
 
+@once_per_home
 def _folder(home: Home) -> TalosFolder | None:
     installed = {app.name for app in home.apps if app.installed}
-    tasks = lasting_tasks(planned_tasks(home), has_monitors=False)
-    request = FolderRequest(home.assignment, home.on_talos.cluster, PlatformNames(), installed, tasks=tasks)
+    fates = copied.fates(home) if copied.has_task(home) else None
+    request = FolderRequest(home.assignment, home.on_talos.cluster, PlatformNames(), installed, tasks=copied.planned_tasks(home), fates=fates)
     return GITOPS_ENGINES[home.products[1].gitops]("target").folder(request)
 
 

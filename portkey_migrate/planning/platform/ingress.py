@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
@@ -10,8 +10,7 @@ from portkey_migrate.inspection.assignment.objects import ObjectIndex
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.planning.home import Home, gives_addresses
 from portkey_migrate.planning.k3s.products import ingress_services
-from portkey_migrate.planning.platform import talos_pools
-from portkey_migrate.planning.platform.releases import Release
+from portkey_migrate.planning.platform import charts, copied, talos_pools
 from portkey_migrate.traffic.acme.resolvers import WORKLOADS, Traefik, counterpart, traefiks_among
 from portkey_migrate.traffic.addresses.ingress_services import of_controllers
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, can_move
@@ -45,25 +44,25 @@ def _traefiks(index: ObjectIndex) -> list[Traefik]:
     return list(traefiks_among((key, index.programs_of(key)) for key in index.of_kind(*WORKLOADS)))
 
 
-def _is_continued(traefik: Traefik, home: Home, releases: Sequence[Release]) -> bool:
-    """Whether the plan installs it with its values, or Talos has its resolvers already."""
-    if any(traefik.workload in release.workloads and (release.origin or release.folder) for release in releases):
+def _is_continued(traefik: Traefik, home: Home) -> bool:
+    """Whether the plan copies it, or Talos has its resolvers already."""
+    if traefik.workload in copied.fates(home).to_copy:
         return True
     on_talos = _traefiks(ObjectIndex(home.on_talos.cluster))
     return all(counterpart(traefik, resolver, on_talos) for resolver in traefik.files)
 
 
-def carries_certificates(home: Home, releases: Sequence[Release]) -> bool:
+def carries_certificates(home: Home) -> bool:
     found = _traefiks(home.assignment.index)
-    return bool(found) and all(_is_continued(traefik, home, releases) for traefik in found)
+    return bool(found) and all(_is_continued(traefik, home) for traefik in found)
 
 
-def doubts(home: Home, releases: Sequence[Release]) -> Iterator[str]:
+def doubts(home: Home) -> Iterator[str]:
     for traefik in _traefiks(home.assignment.index):
-        if not _is_continued(traefik, home, releases):
+        if not _is_continued(traefik, home):
             yield (
                 f"Talos lacks the certificate resolvers of {traefik.name} ({', '.join(traefik.files)}), so its routes get no certificates there. "
                 "Give them to a Traefik on Talos, and add the task `copy-traefik-certificates` before the first app."
             )
-    if home.converts_machines or any(release.component.name == "metallb" for release in releases):
+    if home.converts_machines or any(release.component.name == "metallb" for release in charts.releases(home)):
         yield from talos_pools.doubts(home)

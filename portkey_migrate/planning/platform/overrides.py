@@ -6,37 +6,29 @@ No value of K3s is written, except addresses and images.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import IPv4Network
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.gitops.argocd.folder import DEPLOYS_APPS
 from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.cluster.names import LOCAL_PATH, is_default_class
 from portkey_migrate.core.model import flatten, value_at
-from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.yaml_writer import decide
-from portkey_migrate.inspection.assignment.platform_parts import main_image
 from portkey_migrate.inspection.network.cluster_networks import FIXED_PLACES
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.k3s.products import components
 from portkey_migrate.planning.platform import rook
 from portkey_migrate.planning.platform.addresses import kept, of_machines
 from portkey_migrate.planning.platform.longhorn_values import longhorn_values
-from portkey_migrate.planning.platform.platform_services import service_values
-from portkey_migrate.planning.platform.releases import GITOPS, Release
+from portkey_migrate.planning.platform.releases import Release
 from portkey_migrate.systems.helm import address_requests, load_balancer_classes, texts_in
 from portkey_migrate.systems.talos import longhorn_disks
 
 _ADDRESS = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2})?(?!\.?\d)")
 _PATH_OF_K3S = re.compile(r"/(?:var/lib|etc)/rancher|/run/k3s|k3s\.io/")
 _FOLDER = re.compile(r"(^|\.)(kubeletRootDir|kubeletDir)$")
-#: The published charts of Traefik that refuse any later Traefik than this one (facts/platform-components#charts-that-k3s-builds).
-_NEWEST_TRAEFIK = {"40.0.0": "v3.7.0", "40.0.1": "v3.7.0", "40.1.0": "v3.7.1", "40.2.0": "v3.7.1", "40.3.0": "v3.7.4"}
-_IMAGE = re.compile(r"((?P<registry>[^/]+[.:][^/]+)/)?(?P<repository>[^:@]+):(?P<tag>.+)")
 _QUESTIONS = ((re.compile(r"\.existingClaim$"), "this claim is not copied"),)
 
 
@@ -54,18 +46,14 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
     requests = (path for path in address_requests(release.values) if path not in cluster_ips)
     found = {path: _address_on_talos(path, values[path], home) for path in (*requests, *classes)}
     for path, value in values.items():
-        if value and release.component.name in GITOPS and (root := DEPLOYS_APPS.match(path)):
-            found[root[0]] = Override(None, "could start apps before their turn")
-        elif value and path == "csi-driver-nfs.externalSnapshotter.enabled" and "snapshot-controller" in components(home.source):
-            found[path] = Override(value=False, reason="Talos has a snapshot controller by then")
-        elif value and path not in (*found, *cluster_ips) and (override := _override(path, value, home)):
+        if value and path not in (*found, *cluster_ips) and (override := _override(path, value, home)):
             found[path] = override
     prefix = f"{release.chart}." if release.folder else ""
     for path, value, reason in _needed_on_talos(release, home) if release.has_usual_chart else ():
         own = values.get(prefix + path)
         if path == "args" and own:  # the other arguments stay, and are not written
             found |= {} if any(value[0] in str(word) for word in own) else {f"{prefix}args[{len(own)}]": Override(value[0], reason)}
-        elif own != value and not (path == "installCRDs" and values.get(f"{prefix}crds.enabled")):
+        elif own != value:
             found[prefix + path] = Override(value, reason)
     for path, value, reason in longhorn_values(release, home) if release.component.name == LONGHORN else ():
         found[path] = _override(path, value, home) or Override(value, reason)
@@ -81,39 +69,18 @@ def _address_on_talos(path: str, value: Any, home: Home) -> Override:
 
 def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
     yield from release.component.overrides
-    yield from ((path, value, "as on K3s") for path, value in service_values(release, home).items())
     if release.component.name == "local-path-provisioner" and home.source.all("PodVolumeBackup.velero.io"):
         yield "storageClass.defaultVolumeType", "local", "Velero skips hostPath volumes"
-    if release.is_built_by_k3s and release.chart == "traefik":
-        yield from _for_published_traefik(release, home)
-    if found := release.ingress_class:
-        yield from ((f"controller.{path}", found["metadata"]["name"], "as on K3s") for path in ("ingressClass", "ingressClassResource.name"))
-        yield "controller.ingressClassResource.controllerValue", found["spec"]["controller"], "as on K3s"
     if release.origin is None and not release.folder:
         yield from ((path, value, "as on K3s") for path, value in release.component.without_release)
         if release.component.name == "local-path-provisioner" and _is_local_path_default(home):
             yield "storageClass.defaultClass", True, "as on K3s"
-        volumes = (volume for key in release.workloads for pods in home.assignment.pods_of(key) for volume in pods.spec.get("volumes") or ())
-        export: Mapping[str, Any] = next((volume["nfs"] for volume in volumes if "nfs" in volume and release.chart.startswith("nfs-")), {})
-        yield from ((f"nfs.{field}", export[field], "as on K3s") for field in ("server", "path") if field in export)
 
 
 def _is_local_path_default(home: Home) -> bool:
     """It also is if it takes the copies of another storage."""
     defaults = [found["metadata"]["name"] for found in home.source.all("StorageClass") if is_default_class(found)]
     return "local-path" in defaults or not defaults or home.products[1].volumes == LOCAL_PATH
-
-
-def _for_published_traefik(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
-    """The values with which the published chart runs the image of K3s. K3s' build has other defaults, and ignores `image.registry`."""
-    limit = _NEWEST_TRAEFIK.get(release.published_version)
-    if limit and numbers(release.running) >= numbers(limit):
-        yield "versionOverride", limit, "only for a check of the published chart, which refuses a later image"
-    image = main_image(home.assignment.pods_of(release.workloads[0])[0])
-    if parts := _IMAGE.fullmatch(image):
-        if parts["registry"] or value_at(release.values, "image.registry"):
-            yield "image.registry", parts["registry"] or "docker.io", "as on K3s"
-        yield from ((f"image.{part}", parts[part], "as on K3s") for part in ("repository", "tag"))
 
 
 def _override(path: str, value: Any, home: Home) -> Override | None:

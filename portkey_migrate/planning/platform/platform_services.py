@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from typing import Any
 
 from portkey_migrate.core.cluster.load_balancer_classes import private_class
 from portkey_migrate.core.model import value_at
@@ -16,12 +15,6 @@ from portkey_migrate.planning.k3s.products import ingress_services
 from portkey_migrate.planning.platform.releases import Release, deployer_of
 from portkey_migrate.systems.helm import texts_in
 from portkey_migrate.traffic.addresses.pools import external_ips
-
-#: The charts that create a load balancer by default, each with the path of the values that go into its spec.
-_OPEN_BY_DEFAULT = {"traefik": "service.spec", "ingress-nginx": "controller.service"}
-_SERVE_ROUTES = (*_OPEN_BY_DEFAULT, "nginx-ingress", "haproxy-ingress", "envoy", "contour", "istio")
-#: The manual of Argo CD has its readers change the type of this Service with kubectl, so no values need to show it.
-_ARGOCD_SERVER = "argocd-server"
 
 
 def _reached_at(service: Object) -> list[str]:
@@ -58,34 +51,6 @@ def has_private_service(release: Release, home: Home) -> bool:
     return any(map(private_class, _services_of(release.workloads, home).values()))
 
 
-def service_values(release: Release, home: Home) -> dict[str, Any]:
-    """The values with which the Service of a chart admits the same clients as on K3s, where the values of K3s do not say so."""
-    services = _services_of(release.workloads, home)
-    lacks_values = release.origin is None and not release.folder
-    if lacks_values and services and (path := _OPEN_BY_DEFAULT.get(release.chart)):
-        return {f"{path}.{field}": value for field, value in _limits_of_ingress(release, list(services.values()), home).items()}
-    server = services.get(ObjectKey("Service", release.namespace, _ARGOCD_SERVER))
-    # An older chart can ignore the class, and its Service would then be open.
-    if server is not None and published_addresses(server) and (release.program or not private_class(server)):
-        return {f"server.service.{field}": value for field, value in ({"type": "LoadBalancer"} | _limits(server)).items()}
-    return {}
-
-
-def _limits(service: Object) -> dict[str, Any]:
-    fields = {"loadBalancerClass": private_class(service), "loadBalancerSourceRanges": value_at(service, "spec.loadBalancerSourceRanges")}
-    return {field: value for field, value in fields.items() if value}
-
-
-def _limits_of_ingress(release: Release, services: Sequence[Object], home: Home) -> dict[str, Any]:
-    """The limits of its most open Service. A controller behind a tunnel has no open one."""
-    if opened := [service for service in services if _reached_at(service) or value_at(service, "spec.type") == "LoadBalancer"]:
-        return min(map(_limits, opened), key=len)
-    for program in home.assignment.programs_of(*release.workloads):
-        if program.pods.get("hostNetwork") or any(port.get("hostPort") for port in program.spec.get("ports") or ()):
-            return {}
-    return {"type": "ClusterIP"}
-
-
 def _workloads_of(release: Release, home: Home) -> list[ObjectKey]:
     """A release lists only the workloads that tell its version."""
     return [key for key in home.assignment.platform if key in release.workloads or (release.deployer and deployer_of(key, home) == release.deployer)]
@@ -95,11 +60,11 @@ def doubts(home: Home, releases: Sequence[Release], copied: Collection[ObjectKey
     """Names the open Services of these releases that neither a chart nor a copy gives to Talos."""
     opened = _open_services(home)
     lost = []
-    for release in (release for release in releases if release.component.name not in _SERVE_ROUTES):
+    for release in releases:
         stated = {*texts_in(release.values)}
         for key, service in _services_of(_workloads_of(release, home), home).items():
             is_stated = deployer_of(key, home) == release.deployer and value_at(service, "spec.type") in stated
-            if key in opened and key not in copied and not is_stated and not (key.name == _ARGOCD_SERVER and service_values(release, home)):
+            if key in opened and key not in copied and not is_stated:
                 lost.append(f"{key.namespace}/{key.name} ({', '.join(_reached_at(service))})")
     if lost:
         yield f"On Talos, no client outside the cluster reaches Service {listed(lost, len(lost))}. To open it, add `overrides` to its chart's task."

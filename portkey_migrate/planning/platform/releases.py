@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import reduce
 from typing import Any
@@ -15,16 +15,13 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.known_products import Product
-from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.k3s.products import COMPONENTS, ROOK_CLUSTER, component_of
+from portkey_migrate.planning.k3s.products import ROOK_CLUSTER, component_of
 from portkey_migrate.planning.platform.running_versions import chart_for, running_version
 from portkey_migrate.systems.helm import RELEASE, merged
 from portkey_migrate.systems.kube.helm_values import ChartValues, chart_source
 
-#: Products whose other charts would act outside the cluster, or start the apps: flux-operator, argocd-image-updater.
-GITOPS = ("argocd", "flux-system")
 #: What helm-secrets has before the path of an encrypted file: `secrets://`, or a scheme with the place of the key.
 _OF_HELM_SECRETS = re.compile(r"^secrets(\+[\w-]+://[^?]*\?|://)")
 _PUBLIC_ADDRESS = re.compile(r"(https?|oci)://[^@?]+")
@@ -39,25 +36,19 @@ class Release:
     namespace: str
     chart: str
     repository: str
-    version: str  # K3s names its build of a chart `34.2.1+up34.2.0`, and Flux can add a digest after `+`
+    version: str  # Flux can add a digest after `+`
     workloads: Sequence[ObjectKey] = ()  # on K3s
     deployer: ObjectKey | None = None  # the Helm release or the Application that has its objects on K3s
     origin: ObjectKey | None = None  # where K3s has its values
     folder: str = ""  # of the Git checkout, with a chart that depends on this one
     files: Sequence[str] = ()  # of the Git checkout, with values
     values: Mapping[str, Any] = field(default_factory=dict, repr=False)  # they can be secret
-    ingress_class: Object | None = None  # which a controller without values has on K3s
     running: str = ""  # the version of its program on K3s; "": unknown
     program: str = ""  # the version of its program on Talos; "": Talos gets the chart that K3s has
-    stopped: Sequence[ObjectKey] = ()  # its workloads that move later, as an app
-
-    @property
-    def is_built_by_k3s(self) -> bool:
-        return "+up" in self.version
 
     @property
     def published_version(self) -> str:
-        return self.version.partition("+up")[2] or self.version.partition("+")[0]
+        return self.version.partition("+")[0]
 
     @property
     def has_usual_chart(self) -> bool:
@@ -65,18 +56,15 @@ class Release:
 
 
 def releases_of(component: Product, home: Home) -> list[Release]:
-    """The releases of a component on K3s. If none of them can be installed again, the chart of `COMPONENTS` with its defaults."""
+    """The releases of a component on K3s. If none of them can be installed again, its usual chart with its defaults."""
     running = (key for key in home.assignment.platform if key.kind in OWNERS and component_of(home.assignment.objects[key]) == component.name)
     groups = grouped((deployer_of(key, home), key) for key in running)
     found = [release for deployer, workloads in groups.items() if deployer for release in as_on_k3s(component, deployer, workloads, home)]
-    found = [release for release in found if release.has_usual_chart or component.name not in GITOPS]
     found = [release for release in found if not _changes_ceph(release.deployer, home)]
     rest = [key for workloads in groups.values() for key in workloads if not any(key in release.workloads for release in found)]
-    if component.name == "ingress-nginx" and component.name not in home.charts:
-        found = [*_for_each_class(component, rest, home), *found]
-    if (component.repository or component.manifests) and (rest or not found) and not any(release.has_usual_chart for release in found):
+    if (rest or not found) and not any(release.has_usual_chart for release in found):
         found.append(_usual(component, rest, home))
-    return sorted(found, key=lambda release: not release.has_usual_chart)  # such as cert-manager before its DNS webhook
+    return sorted(found, key=lambda release: not release.has_usual_chart)
 
 
 def deployer_of(key: ObjectKey, home: Home) -> ObjectKey | None:
@@ -109,22 +97,6 @@ def _files_of(source: Object) -> list[str]:
     return [posixpath.normpath(name.partition("/")[2] if name.startswith(("$", "/")) else f"{_folder_of(source)}/{name}") for name in named]
 
 
-def whole_release(component: Product, workloads: Sequence[ObjectKey], home: Home, beside: Collection[ObjectKey] = ()) -> Release | None:
-    """The one release of these workloads. None: it is not found, or it would also start something that is not `beside` them, or change Ceph."""
-    deployer, *others = {deployer_of(key, home) for key in workloads}
-    if deployer is None or others:
-        return None
-    index = home.assignment.index
-    running = [key for key in index.workloads if deployer_of(key, home) == deployer]
-    deploys_more = any(deployer_of(key, home) == deployer for key in index.of_kind(*DEPLOYER_KINDS, "ApplicationSet") if key != deployer)
-    if set(running).difference(workloads, beside) or deploys_more or _changes_ceph(deployer, home):
-        return None
-    # A chart can put a workload into another namespace than its own.
-    namespace = value_at(index.objects.get(deployer), "spec.destination.namespace")
-    namespace = namespace or ObjectMeta(index.objects[workloads[0]]).annotations.get("meta.helm.sh/release-namespace", workloads[0].namespace)
-    return next((replace(release, namespace=namespace) for release in as_on_k3s(component, deployer, running, home)), None)
-
-
 def _changes_ceph(deployer: ObjectKey | None, home: Home) -> bool:
     return any(deployer_of(key, home) == deployer for key in home.assignment.objects if key.kind.endswith(".ceph.rook.io"))
 
@@ -140,29 +112,15 @@ def charts_of(release: Release, home: Home) -> dict[str, str]:
 def _usual(component: Product, workloads: Sequence[ObjectKey], home: Home) -> Release:
     """The release of a component that K3s has from manifests, or not at all. What K3s has in kube-system gets a namespace of its own."""
     chart = component.chart or component.name
-    namespace = next((key.namespace for key in workloads if key.namespace != "kube-system" or chart == "sealed-secrets"), component.name)
+    namespace = next((key.namespace for key in workloads if key.namespace != "kube-system"), component.name)
     labelled, folder = _version_in_labels(chart, workloads, home), home.charts.get(chart, "")
-    if folder == home.charts.get(ROOK_CLUSTER.chart) and component in COMPONENTS:  # only `rook.py` may install that folder
+    if folder == home.charts.get(ROOK_CLUSTER.chart) and component.name != ROOK_CLUSTER.name:  # only `rook.py` may install that folder
         folder = ""
     running = running_version(component, (home.assignment.objects[key] for key in workloads))
     version, program = (labelled, "") if labelled else chart_for(component, running)
     values = home.values_in_git(f"{folder}/values.yaml") if folder else None
     release = Release(component, component.name, namespace, chart, component.repository, version, workloads, folder=folder, values=values or {})
-    release = replace(release, running=running, program="" if folder else program)
-    config = ObjectKey("HelmChartConfig", "kube-system", chart)
-    if not folder and config in home.source.cluster and (read := home.values_on_k3s(config)):
-        return replace(release, namespace=config.namespace, origin=config, values=read.values)
-    return release
-
-
-def _for_each_class(component: Product, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
-    """A release for each IngressClass of the controllers whose values are unknown, so that the Ingresses keep their classes."""
-    classes = sorted(home.source.all("IngressClass"), key=lambda found: ObjectMeta(found).name != "nginx")
-    for found in classes:
-        name, argument = ObjectMeta(found).name, f"--controller-class={value_at(found, 'spec.controller')}"
-        if own := [key for key in workloads if any(argument in program.words for program in home.assignment.programs_of(key))]:
-            usual = _usual(component, own, home)
-            yield usual if name == "nginx" else replace(usual, name=f"ingress-nginx-{name.removeprefix('nginx-')}", ingress_class=found)
+    return replace(release, running=running, program="" if folder else program)
 
 
 def as_on_k3s(component: Product, deployer: ObjectKey, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
@@ -198,8 +156,7 @@ def _of_application(release: Release, source: Object, home: Home) -> Iterator[Re
     if chart:
         version = _version_in_labels(chart, release.workloads, home) or source.get("targetRevision", "")
         release = replace(release, chart=chart, repository=_address_of(source), version=version, folder="")
-    if chart or release.component.repository or release.chart in home.charts or release.component not in COMPONENTS:
-        yield release
+    yield release
 
 
 def _repository(key: ObjectKey, installer: Object, home: Home) -> str:

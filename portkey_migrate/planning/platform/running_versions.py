@@ -8,14 +8,14 @@ from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.known_products import PRODUCTS, VERSIONS, Product
+from portkey_migrate.core.model.known_products import PRODUCTS, ROWS, VERSIONS, Product
 from portkey_migrate.core.model.talos_settings import KUBERNETES_OF_TALOS, minor
 from portkey_migrate.core.model.versions import OLDEST_KUBERNETES_OF_CILIUM, PROPOSED_TALOS, numbers
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, pod_template
 from portkey_migrate.inspection.assignment.platform_parts import main_image
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
-from portkey_migrate.planning.k3s.products import COMPONENTS, component_of
+from portkey_migrate.planning.k3s.products import component_of
 
 
 def kubernetes_for_talos(home: Home) -> tuple[str, str]:
@@ -51,9 +51,9 @@ def _version_of(component: Product, workload: Object) -> str:
 
 def chart_for(component: Product, running: str) -> tuple[str, str]:
     """The version of the chart that is closest to a running program, and that of the program in this chart."""
-    proposed, _, program, older = component.versions
+    proposed, _, program = component.versions
     if program:
-        return next(((chart, inside) for chart, inside in older.items() if minor(inside) == minor(running)), (proposed, program))
+        return proposed, program
     program = (running.partition("-")[0] or proposed).removeprefix("v")  # no chart has the suffix of an image
     return f"v{program}" if proposed.startswith("v") else program, program
 
@@ -71,7 +71,7 @@ def downgrades(home: Home) -> Iterator[str]:
         yield f"Cilium goes back from {cilium} to {proposed}, for which the files in talos/ are written. You can change it in install-cilium."
     if home.target is None:
         return
-    for component in COMPONENTS:
+    for component in (product for product in ROWS if not (product.acts_outside or product.stays_on_k3s)):
         on_k3s, on_talos = (running_version(component, cluster.all(*OWNERS)) for cluster in (home.source, home.target))
         if on_talos and numbers(on_talos) < numbers(on_k3s):
             yield f"{component.name} goes back from {on_k3s} to {on_talos}, which Talos has already. Upgrade it there before the apps move."

@@ -158,6 +158,10 @@ class Kube(KubeQuestions, ContainerLogs):
         """Stands for the content of an object in a change that copies it."""
         return secret.resource_digest(self._key, self.raw(kind, namespace, name), annotations)
 
+    def mac(self, text: str) -> str:
+        """Stands for a text that can be secret."""
+        return secret.mac(self._key, text)
+
     def masked(self, manifest: Mapping[str, Any]) -> Mapping[str, Any]:
         """A Secret from elsewhere, with the HMACs that it would have if it were read here."""
         return secret.masked(self._key, manifest)

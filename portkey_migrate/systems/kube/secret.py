@@ -12,11 +12,12 @@ import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
+from functools import reduce
 from typing import Any
 
 from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.errors import SendRefused
-from portkey_migrate.core.model import escape_key
+from portkey_migrate.core.model import escape_key, split_path
 from portkey_migrate.core.plan.secrets import HIDDEN, hide
 
 _PREFIX = "hmac:"
@@ -112,15 +113,23 @@ def _forms(stored: str) -> Iterator[str]:
 
 def resource_digest(key: bytes, original: Mapping[str, Any] | None, annotations: Sequence[str]) -> str:
     """An HMAC of the content and of these annotations."""
-    text = json.dumps(_content(original or {}, annotations), sort_keys=True)
+    return mac(key, json.dumps(_content(original or {}, annotations), sort_keys=True))
+
+
+def mac(key: bytes, text: str) -> str:
     return f"hmac:{hmac.new(key, text.encode(), hashlib.sha256).hexdigest()}"
 
 
 def filled_resource(key: bytes, recorded: Mapping[str, Any], original: Mapping[str, Any] | None, copy_of: str) -> dict[str, Any]:
-    """The fields to send. `recorded`: {digest, annotations}. Raises `SendRefused` if the original has changed since it was read."""
+    """The fields to send. `recorded`: {digest, annotations, without}. Raises `SendRefused` if the original has changed since it was read."""
     if original is None or resource_digest(key, original, recorded["annotations"]) != recorded["digest"]:
         raise SendRefused(0, "ObjectChanged", f"{copy_of} has changed since the change was recorded")
-    return deepcopy(_content(original, recorded["annotations"]))  # the change can set fields inside it
+    content = deepcopy(_content(original, recorded["annotations"]))  # the change can set fields inside it
+    for path in recorded.get("without", ()):
+        *parents, last = split_path(path)
+        holder = reduce(lambda inner, field: inner.get(field) or {}, parents, content)
+        holder.pop(last, None)
+    return content
 
 
 def _content(original: Mapping[str, Any], annotations: Sequence[str]) -> dict[str, Any]:

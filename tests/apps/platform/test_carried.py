@@ -6,13 +6,13 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.platform.carried import release_overrides, settings_are_on_target
-from portkey_migrate.apps.secrets.writers import SEALING_KEY
 from portkey_migrate.commands.session.commands import CommandFailed, Commands
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Cluster, Observation, Plan, Ref, Task, tasks
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.ports import CommandResult, Ports
+from portkey_migrate.inspection.objects.writers import SEALING_KEY
 from portkey_migrate.moves.kinds import APPS
 from tests.support.fake_cluster import FakeCluster
 from tests.support.manifests import ingress, manifest

@@ -4,10 +4,10 @@ import base64
 
 import pytest
 
-from portkey_migrate.apps.secrets import writers
-from portkey_migrate.apps.secrets.writers import Values
 from portkey_migrate.core.model import unflatten
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, ObjectIndex
+from portkey_migrate.inspection.objects import writers
+from portkey_migrate.inspection.objects.writers import Values
 from portkey_migrate.systems.kube import certificates
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from portkey_migrate.systems.kube.secret import masked

@@ -11,13 +11,14 @@ from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTOMATED
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Fields, Ref, Task, value_at
+from portkey_migrate.core.model import Fields, Ref, Task, split_path, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.platform.shared_deployers import resource_name
 
 _REFRESH = "argocd.argoproj.io/refresh"
@@ -39,10 +40,34 @@ def applications_of_apps(assignment: Assignment, installed: Collection[str]) -> 
     return {key: names for key in keys if (names := {app.name for app in apps if key in app.deployed_by or key.name == app.name})}
 
 
-def has_only_settings(application: Object, tasks: Iterable[Task]) -> bool:
-    """Whether these tasks copy all that an Application deploys, so that its sync creates nothing but namespaces."""
+def obstacle_of_copy(application: Object, assignment: Assignment, tasks: Iterable[Task], fates: Fates | None, waiting: Collection[str]) -> str:
+    """Why Talos must not get an Application whose chart no task installs; "" if Talos gets its objects. `waiting`: the uncommitted apps."""
     deployed = {ObjectKey.parse(resource_name(resource)) for resource in in_git(application) if resource["kind"] != "Namespace"}
-    return bool(deployed) and deployed <= carried_settings(tasks)
+    own = [key for key in deployed if key in assignment.objects and assignment.deployers.source_of(key) == ObjectKey.of(application)]
+    if not deployed or not (own or deployed <= carried_settings(tasks)):
+        return "it deploys nothing on K3s"
+    if fates is not None:
+        return fates.obstacle_for_git(deployed, waiting)
+    of_apps = {
+        key for key in own if (apps := assignment.places[key].apps) and set(apps).isdisjoint(waiting) and key not in assignment.index.workloads
+    }
+    return "" if deployed <= carried_settings(tasks) | of_apps else "the plan installs nothing with its values"
+
+
+def ignoring_addresses(application: Object, fates: Fates | None) -> Fields:
+    """The fields of its `spec` with which an Application does not bring back the requests for addresses that the copies lack."""
+    rules = []
+    for resource in in_git(application) if fates is not None else ():
+        key = ObjectKey.parse(resource_name(resource))
+        if fates is not None and (paths := fates.address_requests(key)):
+            pointers = ["/" + "/".join(part.replace("~", "~0").replace("/", "~1") for part in split_path(path)) for path in paths]
+            place = {field: resource[field] for field in ("group", "kind", "name", "namespace") if resource.get(field)}
+            rules.append({**place, "jsonPointers": pointers})
+    if not rules:
+        return {}
+    policy = value_at(application, "spec.syncPolicy") or {}
+    options = list(dict.fromkeys([*(policy.get("syncOptions") or ()), RESPECT_IGNORED]))
+    return {"ignoreDifferences": [*(value_at(application, "spec.ignoreDifferences") or ()), *rules], "syncPolicy": {**policy, "syncOptions": options}}
 
 
 def sources_of(application: Object | None) -> list[Object]:

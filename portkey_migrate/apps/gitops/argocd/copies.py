@@ -9,8 +9,9 @@ from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.gitops.argocd.applications import (
     applications_of_apps,
     destination_on_talos,
-    has_only_settings,
+    ignoring_addresses,
     names_a_cluster,
+    obstacle_of_copy,
     with_policy,
 )
 from portkey_migrate.apps.gitops.engine import installed_apps, tasks_for_git
@@ -27,6 +28,8 @@ from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import OnRollback, Retry
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.inspection.platform.fates import Fates
+from portkey_migrate.inspection.platform.planned_copy import has_copy_task, read_fates
 from portkey_migrate.inspection.platform.shared_deployers import recorded_policies
 
 COPY_APPLICATIONS = "copy-applications"
@@ -59,8 +62,18 @@ class CopyToArgoCd(StepOnTalos):
         if self.object_kind != "Application":
             label = f"metadata.labels.{escape_key(_SECRET_TYPE)}"
             return {**content, label: value_at(original, label)}
-        policy = {field: value for field, value in (value_at(original, "spec.syncPolicy") or {}).items() if field != "automated"}
-        return {**content, "spec.syncPolicy": policy, "spec.destination": destination_on_talos(original), "operation": None}
+        spec = {"syncPolicy": value_at(original, "spec.syncPolicy") or {}, **ignoring_addresses(original, _fates(context))}
+        spec["syncPolicy"] = {field: value for field, value in spec["syncPolicy"].items() if field != "automated"}
+        return {
+            **content,
+            **{f"spec.{field}": value for field, value in spec.items()},
+            "spec.destination": destination_on_talos(original),
+            "operation": None,
+        }
+
+
+def _fates(context: Context) -> Fates | None:
+    return read_fates(context) if has_copy_task(context.plan.tasks.values()) else None
 
 
 class TakeOverRelease(CopyToArgoCd):
@@ -75,12 +88,16 @@ class TakeOverRelease(CopyToArgoCd):
     def sent_only(self, context: Context) -> Fields:
         key = ObjectKey(self.object_kind, self.namespace, self.object)
         original = context.get(self._original).object or {}
-        installation = installation_of(key, tasks_for_git(context.plan.tasks.values(), context))
-        if installation is None and not has_only_settings(original, context.plan.tasks.values()):
-            raise Blocked(f"the plan no longer brings all that Application {self.object} deploys", hint="migrate rollback task git-takes-over")
-        fields = {path: value for path, value in super().sent_only(context).items() if path != "spec.syncPolicy"}
-        if value_at(original, AUTOMATED) is None and (automated := recorded_policies(context).get(str(key))) is not None:
-            fields["spec.syncPolicy"] = value_at(with_policy(original, automated), "spec.syncPolicy")  # the move of the monitoring has paused it
+        tasks = tasks_for_git(context.plan.tasks.values(), context)
+        installation = installation_of(key, tasks)
+        if installation is None and (why := obstacle_of_copy(original, read_assignment(context), tasks, _fates(context), ())):
+            raise Blocked(f"Talos must not get Application {self.object} any more", why=why, hint="migrate rollback task git-takes-over")
+        fields = dict(super().sent_only(context))
+        resumed = with_policy(original, recorded_policies(context).get(str(key)))  # the move of the monitoring can have paused it
+        if (automated := value_at(resumed, AUTOMATED)) is not None:
+            fields["spec.syncPolicy"] = {**fields["spec.syncPolicy"], "automated": automated}
+        elif not fields["spec.syncPolicy"]:
+            del fields["spec.syncPolicy"]
         return {**fields, "copy-content": {**fields["copy-content"], "overrides": installation.overrides if installation else {}}}
 
 

@@ -16,16 +16,18 @@ from portkey_migrate.apps.gitops.argocd.applications import (
     applications_of_apps,
     generator_of,
     generators_in,
-    has_only_settings,
+    ignoring_addresses,
     in_git,
     is_automated,
     names_a_cluster,
+    obstacle_of_copy,
     sources_of,
     with_policy,
 )
 from portkey_migrate.apps.gitops.argocd.inline import LOGIN, can_be_written, last_applied, metadata_for_file, spec_for_file
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, Location, TalosFolder, advice_on_inline_settings
 from portkey_migrate.apps.platform.carried import installation_of
+from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, unflatten, value_at
@@ -55,6 +57,9 @@ class _Folder:
         assignment = request.assignment
         keys = sorted(assignment.index.of_kind(*KINDS))
         self._of_k3s = {key: with_policy(assignment.objects[key], request.policies.get(str(key))) for key in keys}
+        self._generated = dict(self._of_k3s)  # as an ApplicationSet would make them
+        for key, manifest in self._generated.items():
+            self._of_k3s[key] = {**manifest, "spec": {**manifest.get("spec", {}), **ignoring_addresses(manifest, request.fates)}}
         self._of_talos = {key: manifest for key, manifest in request.on_talos.items() if key.kind in KINDS and key.name != ROOT}
         self._known = {(key.kind, key.name): manifest for key, manifest in (*self._of_k3s.items(), *self._of_talos.items())}
         self._apps = applications_of_apps(assignment, request.installed)
@@ -112,14 +117,19 @@ class _Folder:
         for key, manifest in self._of_k3s.items():
             if key.kind != "Application" or key in self._apps:
                 continue
-            found, copy = installation_of(key, self._request.tasks), self._copy_of(key)
-            reason = _obstacle(key, found, self._request) if found else "the plan installs nothing with its values"
-            if not reason or (found is None and has_only_settings(manifest, self._request.tasks)):
+            request = self._request
+            found, copy = installation_of(key, request.tasks), self._copy_of(key)
+            reason = (
+                _obstacle(key, found, request)
+                if found
+                else obstacle_of_copy(manifest, request.assignment, request.tasks, request.fates, request.waiting)
+            )
+            if not reason:
                 overrides = found.overrides if found else {}
                 planned = {"metadata": {}, "spec": overridden_spec(manifest, overrides)}
                 self._known[key.kind, key.name] = copy if copy and names_a_cluster(copy) else planned
                 yield key, overrides
-            elif copy is None and (found or key not in self._parents):
+            elif copy is None and (found or key not in self._parents or _deploys_workloads(manifest)):
                 self._notes[f"Application of K3s that Talos does not get, because {reason}"].append(key.name)
 
     def _application_sets(self, moved: Collection[str]) -> Iterator[Object]:
@@ -152,7 +162,7 @@ class _Folder:
         owner = self._copy_of(ObjectKey("ApplicationSet", "", generator_of(copy))) if copy else None
         is_generated = copy is not None and owner is not None and not application_sets.leaves_out(owner, copy)
         if key.name in moved:
-            return is_generated or _what_it_deploys(self._of_k3s[key]) == _what_it_deploys(self._known[key.kind, key.name])
+            return is_generated or _what_it_deploys(self._generated[key]) == _what_it_deploys(self._known[key.kind, key.name])
         is_new = key not in self._apps and installation_of(key, self._request.tasks) is None  # a new folder, which both clusters have found
         return is_generated and is_new and is_automated(copy)
 
@@ -171,7 +181,11 @@ class _Folder:
 
 
 def _what_it_deploys(application: Object) -> list[object]:
-    return [value_at(application, f"spec.{field}") for field in ("project", "source", "sources", "destination.namespace")]
+    return [value_at(application, f"spec.{field}") for field in ("project", "source", "sources", "destination.namespace", "ignoreDifferences")]
+
+
+def _deploys_workloads(application: Object) -> bool:
+    return any(in_git(application, kind) for kind in OWNERS)
 
 
 def _new_releases(request: FolderRequest, taken: Collection[str]) -> Iterator[Object]:

@@ -20,6 +20,7 @@ from portkey_migrate.core.model import flatten, split_path, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.deployers import deployer_of
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
+from portkey_migrate.inspection.platform.fates import Fates
 
 #: The fields of a Kustomization that hold only names, paths, times and switches. In any other, a parent can have substituted a secret.
 _PLAIN_FIELDS = (
@@ -38,9 +39,7 @@ class FluxFolder:
         self._of_talos = {key for manifest in self._of_operator for key in (ObjectKey.of(manifest), *applied_by(manifest))}
         self._all = self._kustomizations(self._of_talos)
         tops = Counter(self._top(key) for key, kustomization in self._all.items() if kustomization.runs_apps)
-        tops = tops or Counter(
-            self._top(key) for key, kustomization in self._all.items() if kustomization.among.overrides.keys() & kustomization.kept
-        )
+        tops = tops or Counter(self._top(key) for key, kustomization in self._all.items() if kustomization.runs_platform)
         self._root_of_k3s = next((self._all[key] for key, _ in tops.most_common(1)), None)
         self._source = source_of(self._root_of_k3s.manifest) if self._root_of_k3s is not None else None
         self._repository = self._written_repository()
@@ -114,7 +113,7 @@ class FluxFolder:
         waiting = (app for name, app in self._assignment.apps.items() if name in request.installed and name in request.waiting)
         # One that Talos has stays in the folder, because Flux would uninstall it. The rollback has suspended it.
         held_back = set(chain.from_iterable(app.deployed_by for app in waiting)).difference(request.on_talos)
-        originals = Kustomizations(self._assignment, request.installed, of_talos, request.tasks, held_back).by_key
+        originals = Kustomizations(self._assignment, request.installed, of_talos, request.tasks, held_back, request.fates).by_key
         return {key: original.beside(self._request.on_talos.get(original.key_on_talos)) for key, original in originals.items()}
 
     def _top(self, key: ObjectKey) -> ObjectKey:
@@ -163,12 +162,17 @@ class FluxFolder:
             for other in sorted(kustomization.left_out - self._of_talos):
                 is_workload = other in self._assignment.index.workloads and not _is_of_flux(self._assignment.objects[other])
                 if is_workload or other.kind in (RELEASE, "ReplicationDestination"):
-                    notes[f"{other.kind.partition('.')[0]} that Git deploys only on K3s"].append(other.name)
+                    why = kustomization.among.obstacles.get(other) or _reason_of(other, self._request.fates)
+                    notes[f"{other.kind.partition('.')[0]} that Git deploys only on K3s{why and f', because {why}'}"].append(other.name)
         return dict(sorted(notes.items()))
 
 
+def _reason_of(key: ObjectKey, fates: Fates | None) -> str:
+    return fates.of(key).reason if fates is not None and key in fates.assignment.objects else ""
+
+
 def _is_of_flux(workload: Object) -> bool:
-    """`flux bootstrap` puts the controllers into Git. Talos has its own."""
+    """`flux bootstrap` puts the controllers into Git. If they are left out, Talos has its own."""
     return ObjectMeta(workload).labels.get("app.kubernetes.io/part-of") == "flux"
 
 

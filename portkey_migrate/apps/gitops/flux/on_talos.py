@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -15,13 +16,14 @@ from portkey_migrate.apps.platform.carried import carried_settings, release_over
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import WORKLOADS
-from portkey_migrate.core.model import Task, value_at
+from portkey_migrate.core.model import Task, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.objects.object_rules import is_unknown
+from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 
 #: Ends the name of a Kustomization that deploys other Kustomizations on K3s. Talos can have a root with the same name.
@@ -37,6 +39,14 @@ def is_our_patch(patch: Object) -> bool:
     return patch == _WITHOUT_DEPENDENCIES or "kind: Any," in patch["patch"]
 
 
+def _removals(keys: Sequence[ObjectKey], fates: Fates) -> Iterator[Object]:
+    """One patch for each of these objects whose copy lacks a request for an address."""
+    for key in keys:
+        if paths := fates.address_requests(key):
+            patch = unflatten({"apiVersion": "v1", "kind": "Any", "metadata.name": "any", **dict.fromkeys(paths)})
+            yield {"target": {"kind": group_and_kind(key.kind)[1], "name": key.name}, "patch": yaml_writer.value(patch)}
+
+
 class Kustomizations:
     """The Kustomizations of K3s, and which of their objects Talos gets from Git."""
 
@@ -47,16 +57,25 @@ class Kustomizations:
         of_talos: Collection[ObjectKey] = (),
         tasks: Sequence[Task] = (),
         held_back: Collection[ObjectKey] = (),
+        fates: Fates | None = None,
     ) -> None:
         """`installed`: the apps that Talos has from elsewhere. `of_talos`: the objects that the operator's own Kustomizations deploy there.
 
         `tasks`: Flux takes over the releases and settings that these have brought. The commit of an app leaves those to `git-takes-over`.
-        `held_back`: the HelmReleases that would start an installed app too early.
+        `held_back`: the HelmReleases that would start an installed app too early. `fates`: if one of the tasks copies the platform.
         """
         of_installed = {name: [key for key in app.deployed_by if key.kind == RELEASE] for name, app in assignment.apps.items() if name in installed}
         releases = (*assignment.keys("platform", RELEASE), *chain.from_iterable(of_installed.values()))
         of_platform = (key for key in releases if tasks and key not in held_back)
         self.overrides = {key: values for key in of_platform if (values := release_overrides(tasks, assignment.objects[key])) is not None}
+        self.fates = fates
+        #: The HelmReleases of the platform that Flux on Talos must not get, each with the reason.
+        self.obstacles: dict[ObjectKey, str] = {}
+        if fates is not None:
+            for key in (key for key in assignment.keys("platform", RELEASE) if key not in self.overrides):
+                deployed = fates.deployed_by(key)
+                self.obstacles[key] = fates.obstacle_for_git(deployed, ()) if deployed else "it deploys nothing on K3s"
+            self.overrides |= {key: {} for key, obstacle in self.obstacles.items() if not obstacle}
         #: The installed apps whose release Flux takes over.
         self._taken_over = {name for name, keys in of_installed.items() if keys and self.overrides.keys() >= set(keys)}
         self.carried = carried_settings(tasks) | self.overrides.keys()
@@ -114,6 +133,11 @@ class OnTalos:
     @cached_property
     def runs_apps(self) -> bool:
         return bool(self.among.apps_of(self.key))
+
+    @property
+    def runs_platform(self) -> bool:
+        """Whether it has a release or a workload that the tasks bring."""
+        return any(key in self.among.overrides or (key.kind in WORKLOADS and key in self.among.carried) for key in self.kept)
 
     @property
     def is_paused_by_a_move(self) -> bool:
@@ -180,6 +204,7 @@ class OnTalos:
                 *self.own_patches,
                 *deletions,
                 *self._overrides(),
+                *self._without_addresses(),
                 *self._labels(profiles or {}),
                 *([_WITHOUT_DEPENDENCIES] if depends else []),
             ],
@@ -194,6 +219,19 @@ class OnTalos:
             namespace = {"namespace": key.namespace} if sum(other.name == key.name for other in releases) > 1 else {}
             patch = {"apiVersion": "v1", "kind": "Any", "metadata": {"name": "any"}, "spec": {"values": self.among.overrides[key]}}
             yield {"target": {"kind": RELEASE, "name": key.name, **namespace}, "patch": yaml_writer.value(patch)}
+
+    def _without_addresses(self) -> Iterator[Object]:
+        """The patches that keep the requests for K3s' addresses out of the copied platform. Those for a HelmRelease are its post-renderer."""
+        fates = self.among.fates
+        if fates is None:
+            return
+        yield from _removals(self.kept, fates)
+        for key in (key for key in self.kept if key.kind == RELEASE):
+            if patches := list(_removals(fates.deployed_by(key), fates)):
+                renderer = {"kustomize": {"patches": patches}}
+                is_first = not value_at(fates.assignment.objects.get(key), "spec.postRenderers")
+                operation = {"op": "add", "path": "/spec/postRenderers" + ("" if is_first else "/-"), "value": [renderer] if is_first else renderer}
+                yield {"target": {"kind": RELEASE, "name": key.name}, "patch": json.dumps([operation])}
 
     def _labels(self, profiles: Mapping[str, str]) -> Iterator[Object]:
         """The patches that keep the owner's namespaces privileged. Flux removes a label of `kubectl` that Git lacks (facts/flux#drift)."""

@@ -8,7 +8,6 @@ from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.charts.fields import Path, name_of
 from portkey_migrate.apps.platform.charts.renderings import WHOLE, Difference, Rendering, differences
-from portkey_migrate.apps.secrets.writers import BY_HAND, writer_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
@@ -18,6 +17,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, pod_template, short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.objects.writers import BY_HAND, writer_of
 from portkey_migrate.systems import helm
 
 #: They end by themselves, or they come from elsewhere than the release.

@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.workloads.images import short_reference
 from portkey_migrate.systems.kube.quantities import value_of
 
 Path = tuple[str, ...]
@@ -61,6 +62,8 @@ def _below(path: Path, value: Any) -> Iterator[tuple[Path, Any]]:
         for name, item in _named(value):
             yield (*path, f"[{name}]"), _ITEM
             yield from _below((*path, f"[{name}]"), item)
+    elif path[-1] == "image" and isinstance(value, str):
+        yield path, short_reference(value)
     elif value not in (None, ""):
         yield path, value
 

@@ -8,7 +8,6 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
 from portkey_migrate.apps.platform.charts.renderings import Rendering
 from portkey_migrate.apps.secrets.steps import CopySecret
-from portkey_migrate.apps.secrets.writers import is_credential
 from portkey_migrate.apps.workloads.restarts import Restart
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OWNERS
@@ -23,6 +22,7 @@ from portkey_migrate.inspection.assignment.deployers import Deployers
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, ObjectMeta, pod_template
 from portkey_migrate.inspection.assignment.references import settings_of
 from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.objects.writers import is_credential
 from portkey_migrate.systems import helm
 
 #: A value of a result: the keys that had the values of K3s before Helm ran.

@@ -37,7 +37,7 @@ def command(side: str | None, shared: run_command.SharedOptions) -> None:
 
 
 def _roles(viewer: Viewer) -> Roles:
-    from portkey_migrate.apps.platform.later_settings import RENEWING_KINDS
+    from portkey_migrate.apps.platform.copy.comparison import RENEWING_KINDS
     from portkey_migrate.commands.session import roles
     from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
     from portkey_migrate.moves.checks import permissions

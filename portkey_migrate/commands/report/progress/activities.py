@@ -105,6 +105,8 @@ _STEPS = (
     ("Run the commands", "Run the undo commands", "commands"),
     ("Copy Secrets and ConfigMaps", "Delete the copies", "seed-secret seed-config-map read-sealing-keys"),
     ("Copy the settings of the platform", "Delete the copies", "seed-object give-definition-to-helm custom-dns restart-coredns"),
+    ("Copy the platform", "", "platform-namespace platform-object"),
+    ("Wait for the platform", "", "platform-pods platform-webhooks"),
     ("Copy Traefik's certificates", "", "traefik-certificates"),
     ("Copy the Applications", "", "argocd-copy"),
     ("Read the folder from Git", "", "argocd-root flux-root flux-fetch"),

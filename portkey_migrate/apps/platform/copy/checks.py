@@ -1,0 +1,177 @@
+"""What can be known about the copy of the platform before it runs, and the comparison of both clusters before K3s ends."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from posixpath import normpath
+
+from portkey_migrate.apps.copies.recorded_copies import Drift
+from portkey_migrate.apps.objects.health import subject_of_the_platform
+from portkey_migrate.apps.platform.copy.records import read_records
+from portkey_migrate.apps.platform.copy.task import drifts_of, pending_objects
+from portkey_migrate.apps.workloads.host_paths import is_on_talos
+from portkey_migrate.apps.workloads.node_demands import label_node, shortfall_of
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import BUILT_IN, pod_spec
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.hints import FileEdit, Fix, Fixes, file_lines
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
+from portkey_migrate.core.model.tasks import COPY_PLATFORM
+from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.assignment.objects import CLAIM, short_kind
+from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE
+from portkey_migrate.inspection.nodes.talos_nodes import patch_lines
+from portkey_migrate.inspection.platform.components import Way
+from portkey_migrate.inspection.platform.fates import Fates
+from portkey_migrate.inspection.platform.planned_copy import has_copy_task, read_fates
+from portkey_migrate.inspection.workloads.images import imported_images
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.talos.documents import documents_of
+
+_SUBJECT = f"task/{COPY_PLATFORM}"
+_REAL_CASE = "test_platform.py::test_platform_is_checked_copied_and_compared"
+_SOURCES = "facts/platform-components#a-copy-of-a-running-component"
+REPEAT = Fix(to_copy=f"migrate advance task {COPY_PLATFORM}")
+
+
+@check(for_tasks=True, real_case=_REAL_CASE, needs_target=False, sources=_SOURCES, settled_by=("commit",))
+def platform_can_be_copied(context: Context) -> CheckResult:
+    """The plan carries or leaves each component. Talos has the directories, the nodes and the kinds that the copies need."""
+    if not has_copy_task(context.plan.tasks.values()):
+        return skip("no task copies the platform", cluster="source")
+    fates = read_fates(context)
+    workloads = sorted(key for key in fates.to_copy if key.kind in BUILT_IN)
+    results = [*_undecided(fates), *_gated_kinds(fates, context), *_permissions(fates, context)]
+    for key in workloads if not context.migration.reached(_SUBJECT, "done") or context.subject == _SUBJECT else ():
+        results += [*_directories(key, fates, context), *_nodes(key, fates, context), *_volumes(key, fates, context), *_images(key, context)]
+    copied = [component for component in fates.components if component.way is Way.COPIED]
+    result = worst_of(results, ok(f"{count(len(copied), 'component')} and {count(len(fates.to_copy), 'object')} can be copied"))
+    return result.changed(values={**result.values, "cluster": "source"})
+
+
+def _undecided(fates: Fates) -> Iterator[CheckResult]:
+    if names := [component.name for component in fates.components if component.way is Way.UNDECIDED]:
+        advice = FileEdit("add to phases/migration.yaml. With `leave` in place of `carry`, it ends with K3s:")
+        what = f"the plan neither carries nor leaves {listed(names)}, which may act outside the cluster"
+        yield block(what, [advice, *file_lines("components:", *(f"  {name}: carry" for name in names))])
+
+
+def _gated_kinds(fates: Fates, context: Context) -> Iterator[CheckResult]:
+    built_in = sorted(key for key in fates.to_copy if is_kubernetes_group(group_and_kind(key.kind)[0]) and key in fates.assignment.objects)
+    for (kind, version), keys in grouped(((key.kind, fates.assignment.objects[key]["apiVersion"]), key) for key in built_in).items():
+        if is_behind_a_gate(kind, version, context):
+            given_up = file_lines("leave-behind:", "  objects:", *(f"  - {key.as_in_plans}" for key in keys))
+            fix = [*how_to_open_gate(kind, version), FileEdit("or add to phases/migration.yaml:"), *given_up]
+            yield block(f"the platform has a {kind}, and Talos serves {version} only behind a feature gate", fix)
+
+
+def is_behind_a_gate(kind: str, version: str, context: Context) -> bool:
+    """Whether a kind of Kubernetes has an alpha or beta version that Talos does not serve, or that no patch of the plan turns on."""
+    if "alpha" not in version and "beta" not in version:
+        return False
+    if context.has_target:
+        served = kube_of(context, "target").catalog.find(kind)
+        return served is None or version not in served.api_versions
+    patches = str([documents_of(node, context.plan) for node in context.plan.nodes.values()])
+    return bool(context.plan.nodes) and version not in patches and "api/all" not in patches
+
+
+def how_to_open_gate(kind: str, version: str) -> list[Fix]:
+    flags = {"runtime-config": f"{version}=true", "feature-gates": f"{kind.removesuffix('Binding')}=true"}
+    return [
+        FileEdit("give the control plane nodes of Talos this patch, with the gates of K3s:"),
+        *patch_lines({"cluster": {"apiServer": {"extraArgs": flags}}}),
+    ]
+
+
+def _permissions(fates: Fates, context: Context) -> Iterator[CheckResult]:
+    if context.has_target and not context.migration.reached(_SUBJECT, "done"):
+        talos = kube_of(context, "target")
+        rules = talos.rules()
+        kinds = {key.kind for key in fates.to_copy if is_kubernetes_group(group_and_kind(key.kind)[0])}
+        if denied := sorted(kind for kind in kinds if not talos.can_i(verb="create", kind=kind, rules=rules)["allowed"]):
+            yield block(f"`migrate` may not create {listed(denied)} on Talos", "run this task with an administrator's kubeconfig for both clusters")
+
+
+def _problem(key: ObjectKey, what: str, fix: Fixes, context: Context) -> CheckResult:
+    """Each remedy is a change on K3s, because a deployer would undo a change of the copy."""
+    return report(context, "component", [key.as_in_plans], f"{key.kind} {key.namespace}/{key.name} {what}", fix, subject=_SUBJECT)
+
+
+def _directories(key: ObjectKey, fates: Fates, context: Context) -> Iterator[CheckResult]:
+    volumes = pod_spec(key.kind, fates.assignment.objects[key]).get("volumes") or ()
+    paths = {normpath(path) for volume in volumes if (path := value_at(volume, "hostPath.path"))}
+    if missing := sorted(path for path in paths if not is_on_talos(path)):
+        fix = "where you deploy it to K3s, replace that `hostPath` with a PVC or with a directory below /var, or remove it"
+        yield _problem(key, f"mounts {listed(missing)}, which Talos does not have", fix, context)
+
+
+def _nodes(key: ObjectKey, fates: Fates, context: Context) -> Iterator[CheckResult]:
+    """Node Feature Discovery sets its labels on Talos once it is copied."""
+    at_the_end = replace(context, machines_ahead=[*context.plan.nodes])
+    shortfall = shortfall_of(at_the_end, pod_spec(key.kind, fates.assignment.objects[key]))
+    on_k3s = context.list("source", "Node")
+    unmet = [demand for demand in shortfall.unmet if not demand.is_detected and any(map(demand.is_met_by, on_k3s))] if shortfall else []
+    if shortfall is None or not unmet:
+        return
+    what = f"selects {listed([*map(str, unmet)])}, which no node of Talos has"
+    if all(demand.is_label for demand in unmet):
+        fix = label_node(context, shortfall.node, {demand.key: next(iter(demand.values), "true") for demand in unmet})
+    else:
+        both = ". A node affinity with `Exists` matches that label on both clusters" if any(one.key == CONTROL_PLANE for one in unmet) else ""
+        fix = [Fix(f"where you deploy it to K3s, remove that selector{both}")]
+    yield _problem(key, what, fix, context)
+
+
+def _volumes(key: ObjectKey, fates: Fates, context: Context) -> Iterator[CheckResult]:
+    """A PVC of a StorageClass is created again, and empty."""
+    objects = fates.assignment.objects
+    for claim in (other for other in fates.assignment.companions_of(key) if other.kind == CLAIM and other in fates.to_copy):
+        storage_class = ObjectKey("StorageClass", "", value_at(objects[claim], "spec.storageClassName") or "")
+        volume = ObjectKey("PersistentVolume", "", value_at(objects[claim], "spec.volumeName") or "")
+        if volume not in fates.to_copy and (storage_class not in objects or fates.of(storage_class).way == "stays"):
+            what = f"gets an empty PVC {claim.name} of the default StorageClass, which its manifest does not name"
+            yield warn(f"{key.kind} {key.namespace}/{key.name} {what}", "before you deploy it to Talos, name that StorageClass in its manifest")
+
+
+def _images(key: ObjectKey, context: Context) -> Iterator[CheckResult]:
+    if containers := sorted(imported_images(context, key.ref("source"))):
+        yield _problem(key, f"has an image from no registry in {listed(containers)}", "push it to a registry, and use it from there on K3s", context)
+
+
+# ---- after the copy ----
+
+
+@check(real_case=_REAL_CASE, sources=_SOURCES)
+def platform_copy_is_current(context: Context) -> CheckResult:
+    """K3s has added and changed nothing in its platform since that was copied."""
+    if not context.clusters_run_together:
+        return skip("the clusters do not run together", cluster="both")
+    if not kube_of(context, "target").can_i(verb="create", kind="CustomResourceDefinition")["allowed"]:
+        return skip("only an administrator can repeat the copy", cluster="both")
+    if pending := pending_objects(read_fates(context), read_records(context), context):
+        return block(f"since the platform was copied, K3s has got {listed(_names(pending))}", REPEAT, cluster="both")
+    return ok("Talos has the platform as K3s has it", cluster="both")
+
+
+def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
+    """Before K3s ends: the copies that lack a change of K3s."""
+    if not context.migration.reached(_SUBJECT, "done"):
+        return
+    drifts = grouped((drift, key) for key, drift in drifts_of(read_fates(context), read_records(context), context).items())
+    subject = subject_of_the_platform(context.plan)
+    if outdated := _names(drifts.get(Drift.OUTDATED, ())):
+        yield report(context, "settings", outdated, f"since the platform was copied, K3s has changed {listed(outdated)}", REPEAT, subject=subject)
+    if differing := _names(drifts.get(Drift.CONFLICT, ())):
+        what = f"K3s has changed {listed(differing)}, and `migrate` does not replace the copy on Talos"
+        yield report(context, "settings", differing, what, "make the same change on Talos", subject=subject)
+
+
+def _names(keys: Sequence[ObjectKey] | set[ObjectKey]) -> list[str]:
+    return [key._replace(kind=short_kind(key)).as_in_plans for key in sorted(keys)]

@@ -1,0 +1,89 @@
+"""Which cluster has changed an object of the platform since it was copied. The journal has an HMAC of what its owner has declared on each."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping
+from typing import Any, NamedTuple
+
+from portkey_migrate.apps.copies.recorded_copies import Drift
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import flatten
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object
+from portkey_migrate.inspection.network.route_addresses import object_if_served
+from portkey_migrate.inspection.objects import writers
+from portkey_migrate.inspection.objects.address_requests import requests_of
+from portkey_migrate.inspection.objects.object_rules import cleaned, comparable
+from portkey_migrate.systems.kube import kube_of, ownership
+
+#: A value of the result of a step.
+DECLARED = "declared"
+#: The API server refuses to change what these declare.
+_FIXED = ("StorageClass", "PriorityClass", "CSIDriver", "IngressClass", CLAIM, "PersistentVolume")
+
+
+class Record(NamedTuple):
+    source: str
+    target: str
+    version: str  # the `resourceVersion` on K3s
+
+
+class Records(NamedTuple):
+    """What the tasks have done so far."""
+
+    copies: Mapping[ObjectKey, Record]
+    unreturned: Collection[ObjectKey]  # the task has failed before their deployers got their fields back
+    changed_on_k3s: Collection[ObjectKey]  # by a task, such as the Service that has given up the address of the ingress
+
+
+def read_records(context: Context) -> Records:
+    copies: dict[ObjectKey, Record] = {}
+    unreturned: set[ObjectKey] = set()
+    changed: set[ObjectKey] = set()
+    for row in (row for row in context.migration.sent_rows("task") if row.change is not None):
+        ref = ownership.object_of(row.change.ref) if row.change.ref.kind == ownership.KIND else row.change.ref
+        key = ObjectKey(ref.kind, ref.namespace, ref.name)
+        if ref.system == "source":
+            changed.add(key)
+        elif row.result is not None and DECLARED in row.result.values:
+            copies[key] = Record(*row.result.values[DECLARED])
+            unreturned.add(key)
+        elif row.done_at is not None and row.change.ref.kind == ownership.KIND:
+            unreturned.discard(key)
+    return Records(copies, unreturned, changed)
+
+
+def record_of(key: ObjectKey, original: Object, copy: Object, context: Context) -> Record:
+    return Record(_digest(key, original, context), _digest(key, copy, context), str(original["metadata"].get("resourceVersion", "")))
+
+
+def drift_of_copy(key: ObjectKey, records: Records, context: Context) -> Drift:
+    """A deleted copy is not made again: an upgrade on Talos can have removed it."""
+    then = records.copies.get(key)
+    if then is None or key in records.changed_on_k3s:
+        return Drift.NONE
+    original, copy = (object_if_served(context, key.ref(side)) for side in ("source", "target"))
+    if original is None or copy is None or _follows_a_controller(key, original):
+        return Drift.NONE
+    now = record_of(key, original, copy, context)
+    if now.source in (then.source, now.target):
+        return Drift.NONE
+    return Drift.OUTDATED if now.target == then.target and key.kind not in _FIXED and not copy.get("immutable") else Drift.CONFLICT
+
+
+def _follows_a_controller(key: ObjectKey, original: Object) -> bool:
+    """Such a Secret is up to the controller on Talos."""
+    return key.kind == "Secret" and writers.writer_of(original) in (*writers.FROM_OTHER_OBJECTS, writers.CERT_MANAGER, writers.KUBERNETES)
+
+
+def _digest(key: ObjectKey, manifest: Object, context: Context) -> str:
+    requests = requests_of(manifest, moves_at_once=False)
+    content = {path: value for path, value in comparable(key.kind, cleaned(key.kind, manifest)).items() if path not in requests}
+    return kube_of(context, "target").mac(json.dumps(_without_authorities(content), sort_keys=True))
+
+
+def _without_authorities(content: Mapping[str, Any]) -> dict[str, Any]:
+    """The controllers of each cluster write their own CA into a webhook."""
+    webhooks = [_without_authorities(flatten(webhook)) for webhook in content.get("webhooks") or ()]
+    return {path: value for path, value in content.items() if not path.endswith("caBundle")} | ({"webhooks": webhooks} if webhooks else {})

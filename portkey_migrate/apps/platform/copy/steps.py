@@ -1,0 +1,244 @@
+"""The steps that copy one object of the platform, and wait until the copy works. A rollback leaves the copies in place."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.copies.cluster_ips import fix_for_cluster_ip, with_cluster_ip
+from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of, removed_fields
+from portkey_migrate.apps.copies.node_ports import fix_for_node_port, require_free_node_ports, with_node_ports
+from portkey_migrate.apps.copies.recorded_copies import Drift, with_record
+from portkey_migrate.apps.objects.health import subject_of_the_platform
+from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.platform.copy.records import DECLARED, Records, drift_of_copy, read_records, record_of
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, LAST_APPLIED, MADE_BY_FIELD, MARK_FIELD
+from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, pod_spec
+from portkey_migrate.core.errors import LogExcerpt, SendRefused
+from portkey_migrate.core.findings import accepts, report
+from portkey_migrate.core.hints import Fixes
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, split_path, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.findings import Finding
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.steps import OnRollback, Retry
+from portkey_migrate.inspection.assignment.field_managers import managers_of
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, short_kind
+from portkey_migrate.inspection.nodes.placement import is_selected
+from portkey_migrate.inspection.objects import writers
+from portkey_migrate.inspection.objects.address_requests import requests_of
+from portkey_migrate.inspection.objects.metadata import carried_metadata
+from portkey_migrate.inspection.objects.object_rules import cleaned, rule_of
+from portkey_migrate.inspection.platform.origins import is_tool_of_people
+from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain, log_excerpts
+from portkey_migrate.inspection.workloads.pod_security import needs_privileged
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
+
+_ANNOTATIONS = "metadata.annotations."
+_AUTHORITIES = ("spec.conversion.webhook.clientConfig.caBundle", "spec.caBundle")
+#: What binds a PVC or a PV to the other one on K3s.
+_BINDING = ("spec.volumeName", "spec.selector", "spec.dataSource", "spec.claimRef")
+
+
+class _OfPlatform(StepOnTalos):
+    name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
+    on_rollback = OnRollback.NOTHING
+
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey(self.object_kind, self.namespace, self.object)
+
+
+class MakeNamespaceOfComponents(MakeNamespace):
+    """Creates a namespace with the profile that its Pods need on K3s. Those that an operator starts count too."""
+
+    kind = "platform-namespace"
+
+    def _needs_privileged(self, context: Context) -> bool:
+        specs = [pod["spec"] for pod in context.list("source", "Pod", self.namespace) if not ObjectMeta(pod).name.startswith("pm-")]
+        for kind in BUILT_IN:
+            specs += (pod_spec(kind, workload) for workload in context.list("source", kind, self.namespace))
+        return self.namespace != "kube-system" and any(map(needs_privileged, specs))
+
+
+class CopyAsItRuns(_OfPlatform):
+    """Creates an object as K3s has it, unless Talos has one of its name. A repetition replaces a copy that only K3s has changed.
+
+    The values of a chart can be secret, and end up in any kind. So the journal gets only a digest of the content.
+    """
+
+    kind = "platform-object"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch")
+    retry = Retry.RENEWED
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if observed.object is None:
+            if self.object_kind == "Service":
+                require_free_node_ports(self.ref(context), context)
+            return {MADE_BY_FIELD: context.key} if context.exists(self._original) else None
+        if Records.__name__ not in context.observations:  # only those of earlier runs count, so they are read once
+            context.observations[Records.__name__] = read_records(context)
+        is_outdated = drift_of_copy(self.key, context.observations[Records.__name__], context) is Drift.OUTDATED
+        return {MARK_FIELD: context.key} if is_outdated else {}
+
+    def sent_only(self, context: Context) -> Fields:
+        original = context.get(self._original).object
+        if original is None:
+            return {}
+        copy = context.get(self.ref(context)).object
+        if rule_of(self.object_kind).clean or self.object_kind in (CLAIM, "PersistentVolume"):
+            return self._cleaned(original, copy, context)
+        withheld = requests_of(original, moves_at_once=context.plan.moves_at_once)
+        withheld += [REPLICAS, *(_AUTHORITIES if _has_a_controller(original) else ())] if copy is not None else []
+        withheld += ["data"] if original.get("type") == ACCOUNT_TOKEN else []  # Talos fills in a token of its own
+        fields = self._metadata(original, context)
+        annotations = [*fields.pop(COPY_ANNOTATIONS), *([LAST_APPLIED] if copy is None else [])]
+        content = copy_of(self._original, context, annotations)
+        fields |= {**content, "copy-content": {**content["copy-content"], "without": withheld}}
+        if copy is None:
+            return {"apiVersion": original["apiVersion"], **fields}
+        removed = (path for path in removed_fields(copy, original) if path not in withheld)
+        return {**fields, **dict.fromkeys(removed), **_with_own_authorities(original, copy)}
+
+    def _metadata(self, original: Object, context: Context) -> dict[str, Any]:
+        """The labels, and the names of the annotations."""
+        if self.object_kind == "Secret":
+            mirrored = writers.original_of(original)
+            has_original = mirrored is None or context.exists(mirrored.ref("target"))
+            return {COPY_ANNOTATIONS: [], **writers.metadata_of_a_copy(original, has_original=has_original)}
+        carried = carried_metadata(original)
+        annotations = [split_path(path)[-1] for path in carried if path.startswith(_ANNOTATIONS)]
+        return {path: value for path, value in carried.items() if not path.startswith(_ANNOTATIONS)} | {COPY_ANNOTATIONS: annotations}
+
+    def _cleaned(self, original: Object, copy: Object | None, context: Context) -> Fields:
+        """The content of a kind that holds no secret, and to which its cluster adds fields."""
+        content = cleaned(self.object_kind, original)
+        dropped = dict.fromkeys(path for path in cleaned(self.object_kind, copy) if not path.startswith("metadata.")) if copy is not None else {}
+        if self.object_kind == "Service":
+            if context.plan.moves_at_once and (addresses := value_at(original, "spec.externalIPs")):
+                content["spec.externalIPs"] = addresses
+            content = dict(with_cluster_ip(self.ref(context), with_node_ports(self.ref(context), content, context), context))
+        elif self.object_kind == "PersistentVolume" or (self.object_kind == CLAIM and not _has_its_volume(original, context)):
+            content = {path: value for path, value in content.items() if not path.startswith(_BINDING)}
+            if self.object_kind == CLAIM and not _has_its_class(original, context):
+                content.pop("spec.storageClassName", None)
+        return {path: None for path in dropped if path not in content and not any(other.startswith(path) for other in content)} | content
+
+    def fix_for(self, refusal: SendRefused) -> Fixes:
+        other = f"correct it on K3s, give Talos this object yourself, or add {self.key.as_in_plans} to `leave-behind.objects`"
+        return fix_for_node_port(refusal) or fix_for_cluster_ip(refusal) or other
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.is_noop:
+            return ok("Talos has it already" if change.after is not None else "K3s no longer has it")
+        original = context.get(self._original).object
+        copy = context.get(change.ref).object
+        if original is None or copy is None:
+            return super().verify(change, context)
+        result = ok().changed(values={DECLARED: list(record_of(self.key, original, copy, context))})
+        is_read_by_apps = self.object_kind == "Secret" or not is_kubernetes_group(group_and_kind(self.object_kind)[0])
+        return with_record(result, self.key, context) if is_read_by_apps else result
+
+
+def _has_its_volume(claim: Object, context: Context) -> bool:
+    name = value_at(claim, "spec.volumeName")
+    return bool(name) and context.exists(Ref("target", "PersistentVolume", "", name))
+
+
+def _has_its_class(claim: Object, context: Context) -> bool:
+    name = value_at(claim, "spec.storageClassName")
+    return bool(name) and context.exists(Ref("target", "StorageClass", "", name))
+
+
+def _has_a_controller(original: Object) -> bool:
+    """Whether a program in the cluster writes the CA of a webhook. A chart can also generate it together with the certificate."""
+    return not all(map(is_tool_of_people, managers_of(original)))
+
+
+def _with_own_authorities(original: Object, copy: Object) -> Fields:
+    """A patch replaces the list of webhooks as a whole."""
+    if not original.get("webhooks") or not _has_a_controller(original):
+        return {}
+    of_talos = {webhook["name"]: value_at(webhook, "clientConfig.caBundle") for webhook in copy.get("webhooks") or ()}
+    own = of_talos.get(original["webhooks"][0]["name"])
+    webhooks = []
+    for webhook in original["webhooks"]:
+        authority = of_talos.get(webhook["name"], own)
+        webhooks.append({**webhook, "clientConfig": {**webhook["clientConfig"], **({"caBundle": authority} if authority else {})}})
+    return {"webhooks": webhooks}
+
+
+# ---- waiting ----
+
+
+class _Await(_OfPlatform):
+    """Changes nothing."""
+
+    verbs = ("get",)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        return Observation({})
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {}
+
+
+class AwaitPods(_Await):
+    """Waits until a copied workload has a ready Pod of its newest revision. Talos can have fewer nodes than its replicas need."""
+
+    kind = "platform-pods"
+    timeout = 900.0
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        original, copy = (context.get(self.key.ref(side)).object for side in ("source", "target"))
+        name = f"{short_kind(self.key)}/{self.namespace}/{self.object}"
+        if copy is None or _runs(copy):
+            return ok("it runs")
+        if original is None or not _runs(original):
+            return ok("it does not run on K3s either")
+        spec = pod_spec(self.object_kind, copy)
+        if not any(_may_run_on(spec, node) for node in context.list("target", "Node")):
+            return warn(f"{name} starts when Talos has a node that it selects")
+        pods = context.pods(change.ref)
+        why, looks = explain(context, change.ref, pods)
+        subject = subject_of_the_platform(context.plan)
+        if cannot_start(pods) or accepts(context.plan, Finding(subject, "unhealthy", name)):
+            return report(context, "unhealthy", [name], f"{name} runs on K3s, and does not start on Talos: {why}", looks, subject=subject)
+        what = f"{name} has no ready Pod yet{f': {why}' if why else ''}"
+        fix = report(context, "unhealthy", [name], what, looks, subject=subject, is_certain=True).fixes
+        return not_yet(what, Ref("target", self.object_kind, self.namespace, ""), "its Pods", **{RETRY_AFTER: 2.0}).changed(fix=fix)
+
+    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
+        return log_excerpts(context, change.ref, context.pods(change.ref))
+
+
+def _may_run_on(spec: Object, node: Object) -> bool:
+    return spec.get("nodeName") in (None, "", ObjectMeta(node).name) and is_selected({"spec": spec}, node)
+
+
+def _runs(workload: Object) -> bool:
+    """More Pods have to be ready than there are old ones."""
+    status = workload.get("status") or {}
+    fields = ("replicas", "updatedReplicas", "readyReplicas")
+    if workload["kind"] == "DaemonSet":
+        fields = ("desiredNumberScheduled", "updatedNumberScheduled", "numberReady")
+    total, updated, ready = (status.get(field, 0) for field in fields)
+    is_observed = status.get("observedGeneration", 0) >= workload["metadata"].get("generation", 0)
+    is_on_demand = value_at(workload, "spec.updateStrategy.type") == "OnDelete"
+    return bool(is_observed and ready > (0 if is_on_demand else total - updated))
+
+
+class AwaitWebhooks(_Await):
+    """Waits until the webhooks for a copied object answer. Their Pods are ready a moment before their certificates are trusted."""
+
+    kind = "platform-webhooks"
+    timeout = 180.0
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        refusal = kube_of(context, "target").refusal_of_patch(change.ref, {})
+        if any(words in refusal for words in ("500", "503", "failed calling webhook")):
+            return not_yet(f"a webhook for {short_kind(self.key)} does not answer yet: {refusal}", None, "the webhook", **{RETRY_AFTER: 1.0})
+        return ok("its webhooks answer")

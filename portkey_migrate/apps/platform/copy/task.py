@@ -1,0 +1,203 @@
+"""The objects of `copy-platform` and of `copy-helm-releases`, and the order in which Talos gets them.
+
+Custom resources come before the workloads, because a Pod can need the Secret of a SealedSecret. Webhooks come last, because they refuse each
+request until their Pods run. Nothing is waited for before that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from portkey_migrate.apps.copies.recorded_copies import Drift
+from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.objects.ownership import ReturnFields
+from portkey_migrate.apps.platform.copy.records import Records, drift_of_copy, read_records
+from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents
+from portkey_migrate.apps.platform.custom_dns import COREFILE, AddCustomDns, RestartCoreDns, has_own_dns
+from portkey_migrate.apps.secrets.steps import KeepValues
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.items import Check, Item, Recipe
+from portkey_migrate.core.model import Task, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM, CopiedObjects
+from portkey_migrate.core.recipes import Method, nothing_to_undo
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, read_cluster
+from portkey_migrate.inspection.assignment.reading import require_all_kinds
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS
+from portkey_migrate.inspection.objects import writers
+from portkey_migrate.inspection.platform.fates import CUSTOM_DNS, DEFINITION, Fates
+from portkey_migrate.inspection.platform.origins import is_helm_revision
+from portkey_migrate.inspection.platform.planned_copy import read_fates
+from portkey_migrate.systems.kube import kube_of
+
+_CUSTOM, _BUILT_IN = "custom resources", "other kinds of Kubernetes"
+_ADMISSION = tuple(
+    f"{verb}{part}" for part in ("AdmissionPolicy", "AdmissionPolicyBinding", "WebhookConfiguration") for verb in ("Mutating", "Validating")
+)
+#: No webhook of a component is asked about these, so their deployers get their fields back while the Pods start.
+_PLAIN = (DEFINITION, "PriorityClass", "ServiceAccount", "ClusterRole", "Role", "ClusterRoleBinding", "RoleBinding", "Secret", "ConfigMap")
+#: A route comes after what protects it.
+_ORDER = (*_PLAIN, "StorageClass", "PersistentVolume", CLAIM, "Service", _BUILT_IN, _CUSTOM, *ROUTE_KINDS, *BUILT_IN, *_ADMISSION, "APIService")
+
+
+def objects_of_task(context: Context) -> CopiedObjects:
+    """All objects for the first run, and for a repetition those that K3s has added or changed."""
+    require_all_kinds(context)
+    fates = read_fates(context)
+    keys = fates.to_copy | ({COREFILE} if _adds_dns(fates) else set())
+    if context.migration.reached(context.subject, "done"):
+        records = read_records(context)
+        keys = pending_objects(fates, records, context).union(keys.intersection(records.unreturned))
+        keys |= {COREFILE} if CUSTOM_DNS in keys else set()
+    later = {*_with_generated_values(keys, fates), *_converted_by_webhooks(keys, context)}
+    return CopiedObjects(_in_order(keys - later), later=_in_order(later))
+
+
+def pending_objects(fates: Fates, records: Records, context: Context) -> set[ObjectKey]:
+    """What a repetition would bring."""
+    new = fates.to_copy.difference(records.copies)
+    on_talos = read_cluster(context, "target") if new else None
+    missing = {key for key in new if on_talos is not None and key not in on_talos and key.kind not in (*on_talos.unread, "Endpoints")}
+    drifts = drifts_of(fates, records, context)
+    return missing | {key for key, drift in drifts.items() if drift is Drift.OUTDATED}
+
+
+def drifts_of(fates: Fates, records: Records, context: Context) -> dict[ObjectKey, Drift]:
+    """Only the objects that have a new version on K3s are read."""
+    objects = fates.assignment.objects
+    changed = (key for key, then in records.copies.items() if key in objects and objects[key]["metadata"].get("resourceVersion") != then.version)
+    may_get = _Readable(context)
+    return {key: drift_of_copy(key, records, context) for key in changed if key in fates.to_copy and may_get[key.kind]}
+
+
+class _Readable(dict[str, bool]):
+    """Whether our role may get the objects of a kind on both clusters. The printed roles may not, and an owner can use them after the copy."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def __missing__(self, kind: str) -> bool:
+        self[kind] = all(kube_of(self._context, side).can_i(verb="get", kind=kind)["allowed"] for side in self._context.sides)
+        return self[kind]
+
+
+def _adds_dns(fates: Fates) -> bool:
+    """Another task can have `coredns-custom`, to add it later."""
+    is_left_to_others = CUSTOM_DNS in fates.assignment.objects and CUSTOM_DNS not in fates.to_copy and fates.of(CUSTOM_DNS).way == "copied"
+    return not is_left_to_others and (CUSTOM_DNS in fates.to_copy or has_own_dns(fates.assignment.objects.get(COREFILE)))
+
+
+def _with_generated_values(keys: Collection[ObjectKey], fates: Fates) -> Iterator[ObjectKey]:
+    """The workloads with a Secret for which External Secrets generates new values on Talos. They start when it has those of K3s again."""
+    assignment = fates.assignment
+    secrets = {key for key in keys if key.kind == "Secret" and writers.values_of(assignment.objects[key], assignment.index) is writers.Values.KEPT}
+    yield from (key for key in keys if key.kind in BUILT_IN and not secrets.isdisjoint(assignment.companions_of(key)))
+
+
+def _converted_by_webhooks(keys: Collection[ObjectKey], context: Context) -> Iterator[ObjectKey]:
+    """The custom resources that Talos can store only when the webhook of their CRD runs."""
+    catalog = kube_of(context, "source").catalog
+    for kind, of_kind in grouped((key.kind, key) for key in keys if _is_custom(key)).items():
+        served = catalog.described(kind)
+        spec = value_at(context.get(ObjectKey(DEFINITION, "", f"{served.resource}.{served.group}").ref("source")).object, "spec") or {}
+        stored = [version["name"] for version in spec.get("versions") or () if version.get("storage")]
+        if value_at(spec, "conversion.strategy") == "Webhook" and served.api_version.partition("/")[2] not in stored:
+            yield from of_kind
+
+
+def _is_custom(key: ObjectKey) -> bool:
+    return not is_kubernetes_group(group_and_kind(key.kind)[0])
+
+
+def _in_order(keys: Iterable[ObjectKey]) -> tuple[str, ...]:
+    def place(key: ObjectKey) -> int:
+        return _ORDER.index(key.kind if key.kind in _ORDER else _CUSTOM if _is_custom(key) else _BUILT_IN)
+
+    return tuple(map(str, sorted(keys, key=lambda key: (place(key), key))))
+
+
+def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
+    if found is None:  # to read the recipe without asking a cluster. The task needs an administrator, so the printed roles get nothing for it
+        return {"done": [Check("platform-can-be-copied")]}
+    first, later = ([key for key in map(ObjectKey.parse, names) if key != COREFILE] for names in (found.objects, found.later))
+    keys = [*first, *later]
+    with_pods = {key.namespace for key in keys if key.kind in BUILT_IN}
+    namespaces = sorted({key.namespace for key in keys} - {""})
+    with_generators = {key.namespace for key in keys if key.kind == writers.EXTERNAL_SECRET}
+    returned_early = [key for key in first if key.kind in (*_PLAIN, "Service")]
+    returned_late = [*(ObjectKey("Namespace", "", name) for name in namespaces), *(key for key in keys if key not in returned_early)]
+    return {
+        "done": [
+            Check("platform-can-be-copied"),
+            *((MakeNamespaceOfComponents if name in with_pods else MakeNamespace)(name) for name in namespaces),
+            *(CopyAsItRuns(*key) for key in first),
+            *(ReturnFields("target", *key) for key in returned_early),
+            *_waits(first),
+            *(KeepValues(key.namespace, key.name) for key in first if key.kind == "Secret" and key.namespace in with_generators),
+            *(CopyAsItRuns(*key) for key in later),
+            *_waits(later),
+            *(ReturnFields("target", *key) for key in returned_late),
+            *([AddCustomDns(), RestartCoreDns()] if str(COREFILE) in found.objects else []),
+        ]
+    }
+
+
+def _waits(keys: Sequence[ObjectKey]) -> list[Item]:
+    """For each workload, and for the webhooks of one object of each API group."""
+    examples = {group_and_kind(key.kind)[0]: key for key in keys if _is_custom(key) or key.kind == "Ingress"}
+    return [*(AwaitPods(*key) for key in keys if key.kind in OWNERS), *(AwaitWebhooks(*key) for key in examples.values())]
+
+
+COPY_PLATFORM_TASK = Method(
+    COPY_PLATFORM,
+    _forward,
+    nothing_to_undo,
+    words={
+        "moves": "copies the components of K3s with their settings, and waits for their Pods",
+        "back": "the copies stay",
+        "stays": "the copies stay on Talos, because moved apps use them, until its last machine is rolled back",
+    },
+    kind="task",
+    expiry_checks=("platform-copy-is-current",),
+    follows_k3s=True,
+)
+
+
+# ---- the releases that also have an app ----
+
+
+def revisions_of_task(context: Context) -> CopiedObjects:
+    """A release that Flux or the owner has installed on Talos since has its own revisions."""
+    fates = read_fates(context)
+    objects = fates.assignment.objects
+    on_talos = [manifest for manifest in read_cluster(context, "target").list("Secret") if is_helm_revision(manifest)]
+    taken = {_release_name(ObjectMeta(manifest)) for manifest in on_talos if MADE_BY not in ObjectMeta(manifest).annotations}
+    keys = [key for key in fates.later_revisions if _release_name(ObjectMeta(objects[key])) not in taken]
+    for release in {fates.assignment.deployers.release_of(key) for key in keys}:
+        for app in (app for key in fates.deployed_by(release) for app in fates.assignment.places[key].apps):
+            if not (context.migration.reached(f"app/{app}", "committed") or context.migration.reached(f"app/{app}", "forgotten")):
+                raise Blocked(f"{app} is not committed, so a `helm upgrade` would start it on both clusters", hint=f"migrate advance app {app}")
+    return CopiedObjects(_in_order(keys))
+
+
+def _release_name(revision: ObjectMeta) -> tuple[str, str]:
+    return revision.namespace, revision.labels.get("name", "")
+
+
+def _copy_revisions(task: Task, found: CopiedObjects | None) -> Recipe:
+    keys = [*map(ObjectKey.parse, found.objects if found is not None else ["Secret/a/b"])]
+    return {"done": [*(CopyAsItRuns(*key) for key in keys), *(ReturnFields("target", *key) for key in keys)]}
+
+
+COPY_HELM_RELEASES_TASK = Method(
+    COPY_HELM_RELEASES,
+    _copy_revisions,
+    nothing_to_undo,
+    words={"moves": "copies the Helm revisions of the releases that `copy-platform` has copied in part", "back": "the copies stay", "data": "none"},
+    kind="task",
+)

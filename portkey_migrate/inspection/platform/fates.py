@@ -1,0 +1,339 @@
+"""Gives each object of K3s exactly one fate. The copy of the platform is what remains: all that no app has, and that no reason keeps on K3s.
+
+Collecting the objects of each component would miss some: kubectl keeps no list, and the CRDs of a chart can be in no release.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from functools import cached_property
+from typing import Literal, NamedTuple
+
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.known_products import PRODUCTS, products_of_kind
+from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, is_common_namespace, short_kind
+from portkey_migrate.inspection.network.route_addresses import GATEWAY
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS
+from portkey_migrate.inspection.objects.address_requests import requests_of
+from portkey_migrate.inspection.objects.object_rules import is_unknown
+from portkey_migrate.inspection.objects.writers import SEALING_KEY, original_of
+from portkey_migrate.inspection.platform.components import Component, Terms, Way, components_of
+from portkey_migrate.inspection.platform.exceptions import OF_A_CARRIED_COMPONENT, Exceptions
+from portkey_migrate.inspection.platform.origins import Origins, is_helm_revision
+from portkey_migrate.inspection.storage.nfs import share_of
+from portkey_migrate.systems.helm import texts_in
+from portkey_migrate.systems.kube import cluster_role
+
+DEFINITION = "CustomResourceDefinition"
+CUSTOM_DNS = ObjectKey("ConfigMap", "kube-system", "coredns-custom")
+_PARENTS = (*DEPLOYER_KINDS, "ApplicationSet")
+_NEEDED = ("Secret", "ConfigMap", "ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding", "PriorityClass")
+_MAKERS = ("ExternalSecret", "SealedSecret", "Certificate", "Issuer", "SecretStore")
+_GENERATORS = ".generators.external-secrets.io"
+_RUNS_ONCE = ("Job", "Pod", "ReplicationDestination", "VolumeSnapshot")
+_ARGOCD_SECRET = "argocd.argoproj.io/secret-type"  # noqa: S105 (the name of a label)
+
+
+class Fate(NamedTuple):
+    """What becomes of an object. Without a `way`, the plan does not say."""
+
+    way: Literal["moves", "copied", "recreated", "replaced", "stays", ""]
+    reason: str = ""
+    suits_git: bool = True  # False: GitOps on Talos must not create the object
+
+
+_MOVES, _COPIED, _RECREATED = Fate("moves"), Fate("copied"), Fate("recreated")
+_UNUSED = "no app and no component uses them"
+
+
+class Fates:
+    """The fates of the objects of K3s under the terms of a plan."""
+
+    def __init__(self, assignment: Assignment, terms: Terms) -> None:
+        self.assignment = assignment
+        self.terms = terms
+        self.components = components_of(assignment, terms)
+        self.origins = Origins(assignment, terms.tasks)
+        self._named = {ObjectKey.parse(name) for task in terms.tasks for name in task.copies}
+        self._component_of = {key: component for component in self.components for key in component.workloads}
+        self._settled = {key: fate for key in assignment.objects if (fate := self._settle(key)) is not None}
+        #: What is copied unless an exception applies.
+        self.candidates = {key for key in assignment.objects if key not in self._settled and key.kind != "Namespace"}
+        self.exceptions = Exceptions(assignment, terms, self.origins, self.components, self.candidates)
+
+    def of(self, key: ObjectKey) -> Fate:
+        if key in self._named or (self.terms.has_copy_task and key in self._copied):
+            return _COPIED
+        if key in self._copied:
+            return Fate("replaced", "Talos has its own") if key in self.terms.on_talos else Fate("", "no task copies them")
+        if key.kind == "Namespace":
+            return self._of_namespace(key)
+        if key in self.staying:
+            return Fate("stays", self.staying[key], self.staying[key] == OF_A_CARRIED_COMPONENT)
+        owner = self.assignment.index.top(key)
+        of_owner = self.of(owner) if owner != key and self._settled[key] is _RECREATED else _RECREATED
+        return of_owner if of_owner.way in ("stays", "replaced") else self._settled[key]
+
+    @cached_property
+    def to_copy(self) -> set[ObjectKey]:
+        """The objects of the task `copy-platform`. A task that names one in its `copies` decides when that comes."""
+        return self._copied - self._named - self.later_revisions
+
+    @cached_property
+    def later_revisions(self) -> set[ObjectKey]:
+        """Those of the Helm releases that Talos gets only in part. Helm would create the rest, such as a second Alertmanager."""
+        in_part = {release for release, keys in self._by_release.items() if any(map(self._comes_later_or_never, keys))}
+        return {key for key in self._copied & self.candidates if is_helm_revision(self.assignment.objects[key]) and self._release_of(key) in in_part}
+
+    @cached_property
+    def staying(self) -> Mapping[ObjectKey, str]:
+        """The owner's objects beside the platform that are not copied, each with the reason."""
+        return {key: reason for key, reason in self._reasons.items() if reason and key not in self._copied and key not in self._named}
+
+    def address_requests(self, key: ObjectKey) -> list[str]:
+        """The fields that the copy of an object lacks for good."""
+        is_copied = key in self.candidates and self.of(key) is _COPIED
+        return requests_of(self.assignment.objects[key], moves_at_once=self.terms.moves_at_once) if is_copied else []
+
+    def deployed_by(self, deployer: ObjectKey | None) -> list[ObjectKey]:
+        """The objects of a Helm release or of a HelmRelease."""
+        return self._by_release.get(deployer, [])
+
+    def obstacle_for_git(self, keys: Collection[ObjectKey], waiting: Collection[str]) -> str:
+        """Why GitOps on Talos must not deploy these objects; "" if it may. `waiting`: the apps that it must not start."""
+        for key in sorted(keys):
+            name = f"{short_kind(key)} {key.name}"
+            if key.kind in _PARENTS:
+                return f"it deploys {name}, which could start apps"
+            if key not in self.assignment.objects:
+                if key.kind in (*_RUNS_ONCE, "Endpoints", "Lease"):
+                    continue
+                return f"it deploys {name}, which K3s lacks"
+            fate, apps = self.of(key), self.assignment.places[key].apps
+            if fate is _MOVES and key.kind != "Namespace" and (late := sorted(set(waiting).intersection(apps))):
+                return f"it deploys objects of {late[0]}, which is not committed"
+            if not fate.suits_git or not fate.way:
+                return f"it deploys objects that Talos does not get, because {fate.reason}"
+        return ""
+
+    # ---- what is not copied, whatever its content ----
+
+    def _settle(self, key: ObjectKey) -> Fate | None:
+        """The first answer counts."""
+        if key in self.assignment.index.made_by_migrate or key.name == cluster_role.NAME:
+            return Fate("stays", "they belong to this migration")
+        questions = (self._by_the_plan, self._by_its_maker, self._by_its_kind, self._by_its_place) if key.kind != "Namespace" else ()
+        return next(filter(None, (question(key) for question in questions)), None)
+
+    def _by_the_plan(self, key: ObjectKey) -> Fate | None:
+        """The move of an installed app copies only its data."""
+        place = self.assignment.places[key]
+        is_stopped_and_moved = bool(place.apps) and self.assignment.is_essential(key) and key.kind not in ROUTE_KINDS
+        if set(place.apps).difference(self.terms.installed_apps) or is_stopped_and_moved:
+            return _RECREATED if any(key in self._created[name] for name in place.apps) else _MOVES
+        if place.assignment == "left-behind":
+            return Fate("stays", "the plan has them in `leave-behind`", suits_git=key.kind == CLAIM)
+        component = self._component_of.get(key)
+        return _of_component(component) if component is not None and component.way is not Way.COPIED else None
+
+    def _by_its_maker(self, key: ObjectKey) -> Fate | None:
+        labels = ObjectMeta(self.assignment.objects[key]).labels
+        if key != CUSTOM_DNS and self.origins.is_of_the_cluster(key):
+            return Fate("replaced", "each cluster has its own", suits_git=is_kubernetes_group(group_and_kind(key.kind)[0]))
+        if SEALING_KEY in labels or labels.get(_ARGOCD_SECRET, "cluster") != "cluster":
+            return _COPIED  # by `seed-gitops-keys` and `copy-applications`
+        return _RECREATED if self.origins.is_made_again(key) else None
+
+    def _by_its_kind(self, key: ObjectKey) -> Fate | None:
+        if key.kind in (*_PARENTS, "AppProject") or group_and_kind(key.kind)[0] == "source.toolkit.fluxcd.io":
+            return Fate("replaced", "Talos' own directory in Git has them, unless `migrate git` names a reason")
+        if self.assignment.places[key].assignment == "unassigned" and self.assignment.is_essential(key):
+            return Fate("", "they are in no app")
+        return Fate("stays", "they have run already", suits_git=key.kind != "ReplicationDestination") if key.kind in _RUNS_ONCE else None
+
+    def _by_its_place(self, key: ObjectKey) -> Fate | None:
+        """The chart of Rook renders a StorageClass only with its pool, which Talos does not get."""
+        is_of_ceph = str(self.assignment.objects[key].get("provisioner")).endswith("csi.ceph.com")
+        if self.origins.comes_with_a_chart(key) and not is_of_ceph:
+            return Fate("replaced", "a task installs their chart", suits_git=False)
+        if (component := self._uncopied_component_of(key)) is not None:
+            return _of_component(component)
+        return self._of_unused(key) if key.kind in (CLAIM, "PersistentVolume") or not self._is_beside_platform(key) else None
+
+    def _of_unused(self, key: ObjectKey) -> Fate:
+        """The copy of a workload brings its own PVCs along."""
+        if key.kind in (CLAIM, "PersistentVolume"):
+            return Fate("stays", "the data of the platform is not copied")
+        return Fate("stays", _UNUSED, suits_git=not is_unknown(key.kind))
+
+    def _of_namespace(self, key: ObjectKey) -> Fate:
+        if self.assignment.places[key].apps:
+            return _MOVES
+        if is_common_namespace(key.name):
+            return Fate("replaced", "each cluster has its own")
+        has_copies = any(other.namespace == key.name for other in (*self._copied, *self._named))
+        return _COPIED if has_copies else self._settled.get(key, Fate("stays", "nothing in them is copied"))
+
+    def _is_beside_platform(self, key: ObjectKey) -> bool:
+        if self.assignment.places[key].assignment != "unassigned":
+            return True
+        return key.kind == "Certificate" or key.namespace in self._namespaces or self._release_of(key) not in (None, *self._releases_with_workloads)
+
+    def _uncopied_component_of(self, key: ObjectKey) -> Component | None:
+        """The component that Talos has in another way, or not at all, and of which an object is a part."""
+        uncopied = [component for component in self.components if component.way is not Way.COPIED]
+        if key.kind in (DEFINITION, "StorageClass"):
+            products = products_of_kind(key.name) if key.kind == DEFINITION else []
+            products += [product for product in PRODUCTS.values() if key.kind == "StorageClass" and key.name in product.storage_classes.split()]
+            having = [component for component in self.components if any(product in component.products for product in products)]
+            if key.kind == "StorageClass" or having or products:
+                # The CRDs of a component that stays let the objects of apps and of other components arrive.
+                is_needed = key.kind == DEFINITION and not any(product.resources_act_outside or product.by_chart for product in products)
+                replaced = [component for component in having if component.way is Way.OWN or not is_needed]
+                return replaced[0] if replaced and all(component in uncopied for component in having) else None
+        if key in self._parts_of_copies:
+            return None
+        of_chart = [self._component_of.get(workload) for workload in self.origins.workloads_of_its_chart(self._as_part_of_its_release(key))]
+        if of_chart and all(component in uncopied for component in of_chart):
+            is_setting = of_chart[0] is not None and of_chart[0].way is Way.OWN and _is_setting_in_any_chart(key)
+            return None if is_setting else of_chart[0]
+        return self._uncopied_parts.get(key) if not of_chart or self._release_of(key) is None else None
+
+    def _as_part_of_its_release(self, key: ObjectKey) -> ObjectKey:
+        """K3s has the CRDs of Traefik in a release of their own, whose revisions are useless without these."""
+        if not is_helm_revision(self.assignment.objects[key]) or (release := self._release_of(key)) in self._releases_with_workloads:
+            return key
+        definitions = (other for other in self._by_release.get(release, ()) if other.kind == DEFINITION)
+        components = (component for other in definitions if (component := self._uncopied_component_of(other)))
+        return next((component.workloads[0] for component in components), key)
+
+    def _comes_later_or_never(self, key: ObjectKey) -> bool:
+        return key.kind in _PARENTS or (key not in self._copied and key not in self._named and self.of(key).way in ("moves", "stays"))
+
+    # ---- what the copied objects need ----
+
+    @cached_property
+    def _reasons(self) -> Mapping[ObjectKey, str]:
+        return {key: self.exceptions.reason_for(key) for key in sorted(self.candidates)}
+
+    @cached_property
+    def _copied(self) -> set[ObjectKey]:
+        """Without its Secret, a Certificate would be issued again, and an ExternalSecret would generate new values."""
+        wanted = self.with_needs(key for key, reason in self._reasons.items() if not reason)
+        made = (key for key in self.assignment.index.of_kind("Secret") if not wanted.isdisjoint(self._makers_of(key)))
+        wanted |= self.with_needs(made) | self._originals_of_mirrors()
+        return wanted.union(filter(None, map(self.assignment.external.endpoints_of, wanted)))
+
+    def with_needs(self, keys: Iterable[ObjectKey]) -> set[ObjectKey]:
+        """These objects with their Secrets, accounts and PVCs, and with what keeps those Secrets up to date."""
+        found: set[ObjectKey] = set()
+        waiting = list(keys)
+        while waiting:
+            found.add(key := waiting.pop())
+            waiting += (need for need in set(self._needs_of(key)) - found if self._is_copied_with(need, key))
+        return found
+
+    def _makers_of(self, secret: ObjectKey) -> list[ObjectKey]:
+        return [key for key in self.assignment.companions_of(secret) if short_kind(key) in _MAKERS]
+
+    def _originals_of_mirrors(self) -> set[ObjectKey]:
+        """They come before any mirror. What makes the Secret of an app comes with that app."""
+        objects = self.assignment.objects
+        originals = {original_of(objects[key]) for key in self.assignment.index.of_kind("Secret")}
+        present = {key for key in originals if key is not None and key in objects}
+        return present | self.with_needs(key for key in present if not self.assignment.places[key].apps)
+
+    def _needs_of(self, key: ObjectKey) -> Iterator[ObjectKey]:
+        yield from self.assignment.companions_of(key)
+        secrets = self.assignment.index.of_kind("Secret")
+        manifest = self.assignment.objects[key]
+        spec = manifest.get("spec") or manifest.get("parameters")
+        if spec and not key.namespace and key.kind not in (*_NEEDED, "PersistentVolume"):  # its Secrets are in the namespace of its controller
+            products = {product.name for product in products_of_kind(key.kind)}
+            namespaces = {*products, *(workload.namespace for workload, name in self.assignment.platform.items() if name in products)}
+            words = set(texts_in(spec))
+            yield from (secret for secret in secrets if secret.name in words and secret.namespace in namespaces | words)
+        if store := value_at(spec, "provider.kubernetes.remoteNamespace"):
+            yield from (secret for secret in secrets if secret.namespace == store and not is_helm_revision(self.assignment.objects[secret]))
+
+    def _is_copied_with(self, key: ObjectKey, user: ObjectKey) -> bool:
+        """A route needs its Middleware also if that belongs to an app. A controller would not update the copy of a Secret that it owns."""
+        index = self.assignment.index
+        if self.origins.is_of_the_cluster(key) or self.origins.comes_with_a_chart(key):
+            return False
+        if key in index.owners and index.owners[key] not in self._makers_of(key):
+            return False
+        if key.kind == CLAIM:
+            return user in index.workloads and not self.assignment.places[key].apps and _is_mounted_by_name(key, user, self.assignment)
+        if key.kind == "PersistentVolume":
+            return self._is_root_of_a_provisioner(key, user)
+        is_setting = not is_kubernetes_group(group_and_kind(key.kind)[0]) and short_kind(key) in (*_MAKERS, "Middleware", "TLSOption")
+        return key.kind in _NEEDED or key.kind.endswith(_GENERATORS) or (is_setting and not self.exceptions.reason_for(key))
+
+    def _is_root_of_a_provisioner(self, volume: ObjectKey, claim: ObjectKey) -> bool:
+        """The provisioners of both clusters make their directories in one NFS export."""
+        users = (component for key, component in self._component_of.items() if claim in self.assignment.companions_of(key))
+        return bool(share_of(self.assignment.objects[volume])) and any(one.products and one.products[0].drivers for one in users)
+
+    # ---- indexes ----
+
+    def _release_of(self, key: ObjectKey) -> ObjectKey | None:
+        return self.assignment.deployers.release_of(key)
+
+    @cached_property
+    def _by_release(self) -> dict[ObjectKey | None, list[ObjectKey]]:
+        keys = (key for key in self.assignment.index.keys if key not in self.assignment.index.owners)
+        return grouped((release, key) for key in keys if (release := self._release_of(key)) and release != key)
+
+    @cached_property
+    def _releases_with_workloads(self) -> set[ObjectKey | None]:
+        return set(map(self._release_of, self.assignment.index.workloads))
+
+    @cached_property
+    def _created(self) -> Mapping[str, set[ObjectKey]]:
+        return {name: set(app.created) for name, app in self.assignment.apps.items()}
+
+    @cached_property
+    def _namespaces(self) -> set[str]:
+        keys = (*self._component_of, *self.assignment.index.of_kind(GATEWAY))
+        return {key.namespace for key in keys if not is_common_namespace(key.namespace)}
+
+    @cached_property
+    def _parts_of_copies(self) -> set[ObjectKey]:
+        return self.origins.reached([key for key, component in self._component_of.items() if component.way is Way.COPIED], (*_NEEDED, "Service"))
+
+    @cached_property
+    def _uncopied_parts(self) -> dict[ObjectKey, Component]:
+        """A chart that a task installs tells exactly which objects it has."""
+        found: dict[ObjectKey, Component] = {}
+        for component in (component for component in self.components if component.way is not Way.COPIED):
+            workloads = [key for key in component.workloads if not self.origins.comes_with_a_chart(key)]
+            found |= dict.fromkeys(self.origins.parts_of(workloads), component)
+        return found
+
+
+def _of_component(component: Component) -> Fate:
+    fates = {
+        Way.OWN: Fate("replaced", f"Talos has its own {component.name}"),
+        Way.ABSENT: Fate("stays", f"{component.name} is not made for Talos"),
+        Way.LEFT: Fate("stays", f"the plan leaves {component.name}"),
+        Way.UNDECIDED: Fate("", f"the plan neither carries nor leaves {component.name}"),
+    }
+    return fates[component.way]._replace(suits_git=False)
+
+
+def _is_setting_in_any_chart(key: ObjectKey) -> bool:
+    """If Talos has the component from another chart, that lacks these. It has monitors and routes of its own."""
+    group = group_and_kind(key.kind)[0]
+    return not is_kubernetes_group(group) and group != "monitoring.coreos.com" and key.kind not in ROUTE_KINDS
+
+
+def _is_mounted_by_name(claim: ObjectKey, workload: ObjectKey, assignment: Assignment) -> bool:
+    """A StatefulSet makes the PVCs of its templates itself."""
+    volumes = (volume for pods in assignment.pods_of(workload) for volume in pods.spec.get("volumes") or ())
+    return any(value_at(volume, "persistentVolumeClaim.claimName") == claim.name for volume in volumes)

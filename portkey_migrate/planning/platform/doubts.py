@@ -1,0 +1,84 @@
+"""What Talos does not get of the platform of K3s, with the consequence. The plan has these sentences in `doubts`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from portkey_migrate.apps.platform.custom_dns import COREFILE, edits_of
+from portkey_migrate.core.cluster.workloads import BUILT_IN
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.deployers import RELEASE
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, short_kind
+from portkey_migrate.inspection.platform.components import Way
+from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
+from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.platform import charts, cilium, copied, platform_services
+from portkey_migrate.planning.platform.running_versions import downgrades
+from portkey_migrate.systems.helm import address_requests, release_in
+
+
+def of_platform(home: Home) -> Iterator[str]:
+    yield from downgrades(home)
+    yield from charts.doubts(home)
+    if copied.has_product(home, "ingress-nginx"):  # facts/platform-components#the-end-of-ingress-nginx
+        yield "ingress-nginx gets no security fixes since March 2026. Talos gets it so that your Ingresses work. Replace it after the migration."
+    if kept := _with_own_values(home):
+        yield f"Talos has these components already, so it does not get the Helm values that they have on K3s: {', '.join(kept)}."
+    yield from _dns(home)
+    yield from _copies(home)
+    yield from _object_stores(home)
+    yield from home.longhorn_disks.doubts()
+    yield from platform_services.doubts(home, charts.releases(home), copied.fates(home).to_copy)
+    yield from cilium.doubts(home)
+
+
+def _with_own_values(home: Home) -> list[str]:
+    installed = {key for release in charts.releases(home) for key in release.workloads}
+    replaced = (one for one in copied.fates(home).components if one.way is Way.OWN and installed.isdisjoint(one.workloads))
+    return [component.name for component in replaced if _values_of(component.workloads[0], home)]
+
+
+def _values_of(key: ObjectKey, home: Home) -> dict[str, object]:
+    release = release_in(ObjectMeta(home.assignment.objects[key]).annotations)
+    read = home.values_on_k3s(release) if release is not None else None
+    return dict(read.values) if read is not None else {}
+
+
+def _dns(home: Home) -> Iterator[str]:
+    edits = edits_of(home.assignment.objects.get(COREFILE))
+    added = ["coredns-custom"] if CUSTOM_DNS in copied.missing(home) else []
+    added += [text.split()[0] for text in (*edits.servers, *edits.rules)]
+    if added:
+        yield f"The Corefile of Talos gets {listed(list(dict.fromkeys(added)))} from K3s. `talosctl upgrade-k8s` can reset that file."
+    if edits.others:
+        yield f"The Corefile of Talos lacks your changes to {listed(edits.others)}. Add them to ConfigMap kube-system/coredns there."
+
+
+def _copies(home: Home) -> Iterator[str]:
+    """Where a copy differs from its original, or cannot work as that does."""
+    fates = copied.fates(home)
+    keys = sorted(copied.missing(home) & fates.assignment.objects.keys())
+    if claims := [f"{key.namespace}/{key.name}" for key in keys if key.kind == CLAIM]:
+        yield f"These PVCs of the platform are empty on Talos: {', '.join(claims)}."
+    for key in (key for key in keys if key.kind in BUILT_IN):
+        if traces := [trace for trace in copied.traces_in(key, home) if trace[0].isdigit()]:
+            yield f"{key.kind} {key.namespace}/{key.name} names {listed(traces)} of K3s, and so does its copy. Add the value for Talos on K3s."
+    for key in (key for key in keys if fates.address_requests(key) and not fates.assignment.deployers.source_of(key)):
+        release = fates.assignment.deployers.release_of(key)
+        values = address_requests(_values_of(key, home)) if release is not None else []
+        action = f"delete {listed(values)} from the values of {release.name}" if release and values else "delete that request from its manifest"
+        name = f"{short_kind(key)} {key.namespace}/{key.name}"
+        yield f"{name} asks for an address of K3s, and its copy does not. Before you deploy it to Talos, {action}."
+    releases = filter(None, map(fates.assignment.deployers.release_of, fates.assignment.index.of_kind("Application", "ApplicationSet")))
+    if names := sorted({release.name for release in releases if _is_copied(release, home)}):
+        yield f"The values of {listed(names)} have Applications that deploy all of K3s. Delete these values before a `helm upgrade` on Talos."
+
+
+def _is_copied(release: ObjectKey, home: Home) -> bool:
+    return release.kind == RELEASE and not copied.missing(home).isdisjoint(copied.fates(home).deployed_by(release))
+
+
+def _object_stores(home: Home) -> Iterator[str]:
+    if stores := [key.name for key in home.assignment.index.of_kind("CephObjectStore.ceph.rook.io")]:
+        yield f"The S3 gateway of CephObjectStore {listed(stores)} ends with K3s, and so do its routes. Create it on Talos when K3s is off."

@@ -41,8 +41,8 @@ class Move(NamedTuple):
         return self.steps.total()
 
 
-def install_release(folder):
-    run("git", "-C", programs.REPOSITORY, "archive", "--prefix=source/", f"--output={folder / 'source.tar'}", BASELINE)
+def install_release(folder, commit=BASELINE):
+    run("git", "-C", programs.REPOSITORY, "archive", "--prefix=source/", f"--output={folder / 'source.tar'}", commit)
     run("tar", "-x", "-C", folder, "-f", folder / "source.tar")
     return install_wheel(folder, folder / "source")
 

@@ -44,7 +44,7 @@ class Revision:
         return yaml.safe_dump_all(objects)
 
 
-def _complaints(home, cluster, *command, stdin=None):
+def complaints_of(home, cluster, *command, stdin=None):
     """Runs a command for a cluster, and returns its warnings and errors."""
     words = [str(word) for word in (*command, f"--kubeconfig={cluster.kubeconfig}")]
     result = subprocess.run(words, input=stdin, env={"HOME": str(home.home)}, capture_output=True, text=True, check=False)
@@ -77,7 +77,7 @@ class Kubectl(Deployer):
     options: tuple = ()
 
     def upgrade(self, home, cluster, revision):
-        return _complaints(home, cluster, programs.find("kubectl"), "apply", *self.options, "--filename=-", stdin=revision.manifests())
+        return complaints_of(home, cluster, programs.find("kubectl"), "apply", *self.options, "--filename=-", stdin=revision.manifests())
 
     def forcing(self):
         return replace(self, options=(*self.options, "--force-conflicts")) if self.options else self
@@ -97,7 +97,7 @@ class Helm(Deployer):
         (chart / "Chart.yaml").write_text("apiVersion: v2\nname: owned\nversion: 1.0.0\n")
         (chart / "templates/all.yaml").write_text(revision.manifests())
         helm = programs.conda_folder(self.packages) / "bin/helm"
-        return _complaints(home, cluster, helm, "upgrade", "--install", revision.app, chart, f"--namespace={revision.app}", *self.options)
+        return complaints_of(home, cluster, helm, "upgrade", "--install", revision.app, chart, f"--namespace={revision.app}", *self.options)
 
 
 class Flux(Deployer):

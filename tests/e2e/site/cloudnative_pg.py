@@ -12,7 +12,7 @@ NAMESPACE = "cnpg-system"
 TRIAL = "{apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: {name: trial, namespace: default}, spec: {instances: 1, storage: {size: 1Gi}}}"
 
 
-def _manifest():
+def release_manifest():
     text = programs.find("cloudnative-pg").with_name("release.yaml").read_text()
     objects = [found for found in yaml.load_all(text, yaml.CSafeLoader) if found]
     for deployment in (found for found in objects if found["kind"] == "Deployment"):
@@ -23,7 +23,7 @@ def _manifest():
     return json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
 
 
-def _has_webhooks(cluster):
+def has_webhooks(cluster):
     try:
         return cluster.kubectl("apply", "--dry-run=server", "--filename=-", stdin=TRIAL)
     except ChildProcessError:
@@ -32,13 +32,13 @@ def _has_webhooks(cluster):
 
 @contextmanager
 def cloudnative_pg(clusters):
-    manifest = _manifest()
+    manifest = release_manifest()
     for cluster in clusters:
         cluster.kubectl("apply", "--server-side", "--filename=-", stdin=manifest)
     try:
         for cluster in clusters:
             cluster.wait_for_workloads(NAMESPACE)
-            wait_for("the webhooks of CloudNativePG", lambda cluster=cluster: _has_webhooks(cluster))
+            wait_for("the webhooks of CloudNativePG", lambda cluster=cluster: has_webhooks(cluster))
         yield
     finally:
         for cluster in clusters:

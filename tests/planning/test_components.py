@@ -1,4 +1,4 @@
-"""The plan installs Rook and the monitoring, seeds generated Secrets, lets the operator decide on other components, and names the commits."""
+"""The plan installs Rook, copies the monitoring, seeds generated Secrets, lets the operator decide on other components, and names the commits."""
 
 from dataclasses import replace
 from functools import partial
@@ -9,12 +9,16 @@ from portkey_migrate.apps.platform.carried import carried_settings, release_over
 from portkey_migrate.commands.session import init
 from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.model import Ref
+from portkey_migrate.inspection.assignment.assignment import assign
+from portkey_migrate.inspection.platform.fates import Fates
+from portkey_migrate.inspection.platform.planned_copy import terms_of
 from portkey_migrate.inspection.platform.shared_deployers import waiting_for
 from portkey_migrate.moves.registry import CHECKS
 from portkey_migrate.planning.files.commits import needed_commits
+from portkey_migrate.planning.platform import copied
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues
-from tests.planning.test_platform import from_flux, home_with, installation
+from tests.planning.test_platform import copies, from_flux, home_with, installation
 from tests.support.homes import answer, context_of, load, write
 from tests.support.manifests import manifest, of_release, workload
 
@@ -61,12 +65,14 @@ def rook_in_git(*objects, cluster=EXTERNAL, charts=ROOK_CHARTS, values=None, tar
 
 def test_rook_gets_its_access_and_its_classes_but_no_pools(tmp_path):
     definition = manifest(f"CustomResourceDefinition//{CLUSTERS}")
-    plan = plan_of(rook_in_git(definition, values={"cluster": {"cephFileSystems": [], "cephObjectZones": [{"name": "a"}]}}), tmp_path)
+    home = rook_in_git(definition, values={"cluster": {"cephFileSystems": [], "cephObjectZones": [{"name": "a"}]}})
+    plan = plan_of(home, tmp_path)
     expected = NO_POOLS | {"cephObjectZones": [], "cephClusterSpec.external.enable": True}
     assert installation(plan, "rook").overrides == {f"cluster.{path}": value for path, value in expected.items()}
     assert "cephcluster/nas" in plan.tasks["install-rook"].commands.done
     assert [*plan.tasks].index("seed-ceph-access") < [*plan.tasks].index("install-rook")
-    assert {key.name for key in carried_settings(plan.tasks.values())} == {"blocks", CLUSTERS, "rook-csi-rbd-node"}
+    assert {key.name for key in carried_settings(plan.tasks.values())} == {"blocks", CLUSTERS}
+    assert copies(home) <= {"StorageClass/blocks", f"CustomResourceDefinition/{CLUSTERS}", "Secret/ceph/rook-csi-rbd-node"}
 
 
 @pytest.mark.parametrize(("is_default", "asks"), [("true", False), ("false", True)])
@@ -131,37 +137,41 @@ def test_files_beside_the_charts_of_rook_are_read(tmp_path, path, content, is_in
 
 
 @pytest.mark.parametrize("home", [rook_in_git(cluster={}), rook_in_git(target=[workload("DaemonSet/a/rbd", image="cephcsi/cephcsi")])])
-def test_rook_is_not_installed_for_a_ceph_in_k3s_or_beside_another_driver(tmp_path, home):
-    plan = plan_of(home, tmp_path)
-    assert ("rook" in installed(plan), plan.tasks["carry-rook"].method) == (False, "ask")
+def test_rook_is_neither_installed_nor_copied_for_a_ceph_in_k3s_or_beside_another_driver(tmp_path, home):
+    assert "rook" not in installed(plan_of(home, tmp_path))
+    assert copies(home) == set()
 
 
 # ---- the monitoring, snapshots and generated Secrets ----
 
 
-def test_monitoring_is_installed_with_its_app_stopped_and_other_charts_keep_their_monitors(tmp_path):
+def test_operator_of_the_monitoring_is_copied_and_its_alertmanager_and_grafana_move_as_an_app(tmp_path):
+    stack = of_release("edge", "stack")
     objects = [*from_flux("stack", "prometheus-operator"), *from_flux("door", "traefik:3"), manifest("Secret/loki/loki")]
-    objects += [manifest("Alertmanager/edge/alerts", **of_release("edge", "stack")), workload("Deployment/edge/ups", **of_release("edge", "stack"))]
+    objects += [manifest("Alertmanager/edge/alerts", **stack), workload("Deployment/edge/grafana", image="grafana/grafana", **stack)]
     objects += [manifest("CustomResourceDefinition//servicemonitors.monitoring.coreos.com")]
-    objects += [manifest("ServiceMonitor/edge/door", **of_release("edge", "door"))]
-    values = {"serviceMonitor": {"enabled": True}, "type": "loki"}
-    charts = {"stack": ChartValues(values, "kube-prometheus-stack", "72.9.1"), "door": ChartValues(values, "traefik", "37.1.1")}
-    plan = plan_of(home_with(objects, charts), tmp_path)
-    (name,) = (app.name for app in plan.apps.values() if app.installed)
-    install, scale = plan.tasks[f"install-{name}"].commands.run
-    assert "alertmanager.alertmanagerSpec.replicas=0" in install
-    assert scale[-3:] == ("scale", "--replicas=0", "deployment/ups")
-    assert release_overrides(plan.tasks.values(), manifest("HelmRelease/edge/stack")) is None  # Git must not stop the app again
-    assert {key.kind for key in carried_settings(plan.tasks.values())} == {"CustomResourceDefinition"}
-    assert (installation(plan, "traefik").overrides, plan.carried_components) == ({}, ())
+    objects += [manifest("ServiceMonitor/edge/door", **of_release("edge", "door")), manifest("PrometheusRule/edge/nodes", **stack)]
+    objects += [manifest(f"Secret/edge/sh.helm.release.v1.{name}.v1", labels={"owner": "helm", "name": name}) for name in ("stack", "door")]
+    home = home_with(objects)
+    plan = plan_of(home, tmp_path)
+    (app,) = (app for app in home.apps if app.name != "wiki")
+    assert ({key.name for key in app.workloads}, plan.apps[app.name].installed, plan.carried_components) == ({"alerts", "grafana"}, False, ())
+    assert copies(home) == {
+        "CustomResourceDefinition/servicemonitors.monitoring.coreos.com",
+        "Deployment/edge/door",
+        "Deployment/edge/stack",
+        "PrometheusRule/edge/nodes",
+        "Secret/edge/sh.helm.release.v1.door.v1",
+        "ServiceMonitor/edge/door",
+    }
+    assert [key.name for key in copied.fates(home).later_revisions] == ["sh.helm.release.v1.stack.v1"]
+    subjects = plan.subjects()
+    assert subjects.index("task/copy-platform") < subjects.index(f"app/{app.name}") < subjects.index("task/copy-helm-releases")
 
 
-def test_driver_comes_after_the_snapshot_controller_and_without_its_own(tmp_path):
+def test_driver_is_copied_with_its_snapshot_controller():
     objects = application("nfs", *(workload(f"Deployment/nfs/{name}", image=name) for name in ("nfsplugin", "snapshot-controller")))
-    git = {"nfs/Chart.yaml": {"name": "nfs"}, "nfs/values.yaml": {"csi-driver-nfs": {"externalSnapshotter": {"enabled": True}}}}
-    plan = plan_of(home_with(objects, {"nfs": ChartValues({})}, git=git), tmp_path)
-    assert [*plan.tasks].index("install-snapshot-controller") < [*plan.tasks].index("install-csi-driver-nfs")
-    assert installation(plan, "csi-driver-nfs").overrides == {"csi-driver-nfs.externalSnapshotter.enabled": False}
+    assert copies(home_with(objects)) == {"Deployment/nfs/nfsplugin", "Deployment/nfs/snapshot-controller"}
 
 
 def test_generated_secrets_are_seeded_before_any_chart(tmp_path):
@@ -182,17 +192,24 @@ def test_secret_that_a_task_copies_is_not_said_to_stay(tmp_path):
 # ---- other components ----
 
 
+def copies_under(plan, home):
+    """The names of the objects that `copy-platform` takes with the owner's decisions."""
+    return {key.as_in_plans for key in Fates(assign(home.source.cluster, plan), terms_of(plan, home.on_talos.cluster)).to_copy}
+
+
 def velero(*objects):
     agent = workload("DaemonSet/edge/node-agent", image="velero/velero", pods={"hostPID": True}, **of_release("edge", "velero"))
     values = {"velero": ChartValues({"existingSecret": "bucket"}, "velero", "1.0.0")}
     return home_with([*from_flux("velero", "velero/velero"), agent, manifest("Secret/edge/bucket"), *objects], values)
 
 
-@pytest.mark.parametrize(("choice", "tasks"), [("carry", ["allow-host-for-velero", "copy-for-velero", "carry-velero"]), ("leave", [])])
-def test_one_decision_carries_or_leaves_all_of_a_component(tmp_path, choice, tasks):
+@pytest.mark.parametrize(
+    ("choice", "expected"), [("carry", {"Deployment/edge/velero", "DaemonSet/edge/node-agent", "Secret/edge/bucket"}), ("leave", set())]
+)
+def test_one_decision_carries_or_leaves_all_of_a_component(tmp_path, choice, expected):
     plan = plan_of(velero(), tmp_path, choice)
-    assert [name for name in plan.tasks if "velero" in name] == tasks
-    assert {"velero" in installed(plan), "task/carry-velero" in plan.subjects(), bool(carried_settings(plan.tasks.values()))} == {bool(tasks)}
+    assert copies_under(plan, velero()) == expected
+    assert not any("velero" in name for name in plan.tasks)
 
 
 def test_open_decision_is_one_fault(tmp_path):
@@ -214,17 +231,18 @@ def test_task_cannot_name_an_unknown_component_or_need_one_that_is_left(tmp_path
 
 
 @pytest.mark.parametrize("name", ["Application/argocd/apps", "CephBlockPool.ceph.rook.io/edge/pool", "Deployment/edge/mailer"])
-def test_chart_that_would_start_an_app_or_make_a_pool_is_not_installed(tmp_path, name):
+def test_copy_of_a_release_starts_no_app_and_makes_no_pool(tmp_path, name):
     create = partial(workload, claims=["mail"]) if name.startswith("Deployment") else manifest
-    plan = plan_of(velero(create(name, **of_release("edge", "velero")), manifest("PersistentVolumeClaim/edge/mail")), tmp_path)
-    assert ("velero" in installed(plan), plan.tasks["carry-velero"].method) == (False, "ask")
+    revision = manifest("Secret/edge/sh.helm.release.v1.velero.v1", labels={"owner": "helm", "name": "velero"})
+    home = velero(create(name, **of_release("edge", "velero")), manifest("PersistentVolumeClaim/edge/mail"), revision)
+    assert copies_under(plan_of(home, tmp_path), home) == {"Deployment/edge/velero", "DaemonSet/edge/node-agent", "Secret/edge/bucket"}
 
 
 @pytest.mark.parametrize(("choice", "waiting"), [("carry", []), ("leave", ["DaemonSet/loki/promtail"])])
-def test_agent_in_the_application_of_an_app_arrives_with_its_commit(tmp_path, choice, waiting):
+def test_agent_in_the_application_of_an_app_holds_its_commit_only_if_it_is_left(tmp_path, choice, waiting):
     home = home_with(application("loki", workload("Deployment/loki/loki"), workload("DaemonSet/loki/promtail", pods={"hostPID": True})))
     plan = plan_of(home, tmp_path, choice)
-    assert "carry-promtail" not in plan.tasks
+    assert ("DaemonSet/loki/promtail" in copies_under(plan, home)) == (choice == "carry")
     assert waiting_for(context_of(home, plan, "loki"), Ref("target", "Application", "argocd", "loki"), "resume-sync:target/loki") == waiting
 
 
@@ -249,4 +267,4 @@ def test_one_run_names_all_commits_and_the_first_phase_waits_for_them(tmp_path):
     ready = {item.subject for row in plan_of(home, tmp_path).phases[0].items for item in row}
     assert ready >= {"task/argocd-tolerates-a-pause", "task/source-renders-retain"}
     announced = {check.id for check in CHECKS.values() if check.for_tasks and "commit" in check.settled_by}
-    assert {commit.check for commit in needed_commits(home) if commit.task} == announced
+    assert {commit.check for commit in needed_commits(home) if commit.task} == announced - {"platform-can-be-copied"}  # it has a task of its own

@@ -7,12 +7,13 @@ import pytest
 
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.session import init
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves.finish.losses import left_behind
-from portkey_migrate.planning.home import describe
+from portkey_migrate.planning.platform.copied import fates
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues
-from tests.planning.test_components import application, plan_of, velero
-from tests.planning.test_platform import from_flux, home_with, installation, traefik_with
+from tests.planning.test_components import application, copies_under, plan_of, velero
+from tests.planning.test_platform import copies, from_flux, home_with, installation, longhorn_with, traefik_with
 from tests.support.manifests import ingress, managed_by, manifest, of_kustomization, of_release, proposed, service, workload
 
 CERTIFICATES = manifest("CustomResourceDefinition//certificates.cert-manager.io")
@@ -22,8 +23,9 @@ APPLY = "kubectl-client-side-apply"
 CERT_MANAGER = workload("Deployment/certs/cert-manager", image="jetstack/cert-manager-controller:v1.18.2")
 
 
-def copied(plan):
-    return set(map(describe, carried_settings(plan.tasks.values())))
+def added_to(home):
+    """What Talos gets from `copy-platform`, without the workloads."""
+    return {name for name in copies(home) if not name.startswith(("Deployment/", "DaemonSet/"))}
 
 
 def chart_of_argo_cd(name, chart, *objects, **options):
@@ -42,7 +44,7 @@ def binding(key, *subjects):
     return manifest(key, roleRef={"kind": "ClusterRole", "name": "view"}, subjects=list(subjects))
 
 
-def test_route_to_a_part_of_the_platform_and_the_service_of_a_tunnel_are_copied(tmp_path):
+def test_route_to_a_part_of_the_platform_and_the_service_of_a_tunnel_are_copied():
     guard = {"traefik.ingress.kubernetes.io/router.middlewares": "edge-login@kubernetescrd"}
     added = [
         service("edge", "for-tunnel", selector={"app": "door"}),
@@ -50,16 +52,10 @@ def test_route_to_a_part_of_the_platform_and_the_service_of_a_tunnel_are_copied(
         manifest("Middleware/edge/login", {"basicAuth": {"secret": "users"}}),
         manifest("Secret/edge/users"),
     ]
-    plan = plan_of(traefik_with({}, *added), tmp_path)
-    assert plan.tasks["copy-platform-settings"].copies == (
-        "Secret/edge/users",
-        "Service/edge/for-tunnel",
-        "Middleware/edge/login",
-        "Ingress/edge/dashboard",
-    )
+    assert added_to(traefik_with({}, *added)) == {"Secret/edge/users", "Service/edge/for-tunnel", "Middleware/edge/login", "Ingress/edge/dashboard"}
 
 
-def test_rules_dashboards_and_receivers_are_copied_after_their_definitions(tmp_path):
+def test_rules_dashboards_and_receivers_are_copied_with_their_definitions(tmp_path):
     receiver = {"receivers": [{"webhookConfigs": [{"urlSecret": {"name": "phone", "key": "url"}}]}]}
     added = [
         manifest("ConfigMap/monitoring/house", labels={"grafana_dashboard": "1"}, data={"house.json": "192.168.0.11"}),
@@ -72,17 +68,15 @@ def test_rules_dashboards_and_receivers_are_copied_after_their_definitions(tmp_p
     definitions = [manifest(f"CustomResourceDefinition//{plural}.monitoring.coreos.com") for plural in (*plurals, "probes")]
     home = home_with([*monitoring(manifest("PrometheusRule/monitoring/of-the-chart")), *added, *definitions], {"kps": ChartValues({})})
     plan = plan_of(home, tmp_path)
-    assert {name.rpartition("/")[2] for name in plan.tasks["copy-platform-settings"].copies} == {"house", "nas", "phone"}
-    assert len(plan.tasks["copy-platform-settings"].copies) == len(added)
-    assert plan.tasks["copy-definitions"].copies == tuple(f"CustomResourceDefinition//{plural}.monitoring.coreos.com" for plural in plurals)
+    assert added_to(home) == {"PrometheusRule/monitoring/of-the-chart", *(ObjectKey.of(found).as_in_plans for found in (*added, *definitions))}
     assert plan.not_copied == {}
 
 
-def test_object_of_a_chart_without_labels_is_not_copied_before_that_chart(tmp_path):
-    objects = [CERT_MANAGER, CERTIFICATES, *monitoring(manifest("Certificate/monitoring/hook", {"secretName": "hook"}))]
-    plan = plan_of(home_with(objects, {"kps": ChartValues({})}), tmp_path)
-    assert copied(plan) == set()
-    assert installation(plan, "kps").takes_ownership
+def test_object_of_a_chart_without_labels_comes_with_that_chart(tmp_path):
+    parts = [workload("Deployment/disks/ui", image="longhornio/longhorn-ui"), manifest("Certificate/disks/hook", {"secretName": "hook"})]
+    home = home_with([CERT_MANAGER, CERTIFICATES, *chart_of_argo_cd("disks", "longhorn", *parts)], {"disks": ChartValues({})})
+    assert added_to(home) == {"CustomResourceDefinition/certificates.cert-manager.io"}
+    assert installation(plan_of(home, tmp_path), "longhorn").takes_ownership
 
 
 def test_kinds_of_an_own_chart_are_defined_before_it_and_their_chart_may_own_the_definitions(tmp_path):
@@ -93,8 +87,8 @@ def test_kinds_of_an_own_chart_are_defined_before_it_and_their_chart_may_own_the
     home = home_with([*longhorn, storage, CERT_MANAGER, CERTIFICATES], {"longhorn": ChartValues({})}, git={"longhorn/Chart.yaml": {"name": "own"}})
     plan = plan_of(home, tmp_path)
     assert [*plan.tasks].index("copy-definitions") < [*plan.tasks].index("install-longhorn")
-    assert copied(plan) == {f"CustomResourceDefinition/{found['metadata']['name']}" for found in (CERTIFICATES, jobs)}
-    assert installation(plan, "cert-manager").takes_ownership
+    assert carried_settings(plan.tasks.values()) == {ObjectKey.of(CERTIFICATES), ObjectKey.of(jobs)}
+    assert installation(plan, "longhorn").takes_ownership
     assert not installation(plan, "metrics-server").takes_ownership
 
 
@@ -104,9 +98,7 @@ def test_kinds_of_an_own_chart_are_defined_before_it_and_their_chart_may_own_the
         managed_by("traefik", manifest("ConfigMap/edge/state")),
         managed_by("k3s", manifest("Secret/kube-system/n1.node-password.k3s")),
         managed_by("deploy@n1", manifest("ConfigMap/kube-system/local-path-config", annotations={FILE: "local-storage"})),
-        manifest("ConfigMap/edge/of-the-chart", **of_release("edge", "door")),
         manifest("ConfigMap/edge/of-a-hook", annotations={"helm.sh/hook": "pre-install"}),
-        manifest("Secret/edge/sh.helm.release.v1.door.v1", labels={"owner": "helm", "name": "door"}),
         manifest("ServiceAccount/kube-system/namespace-controller"),
         manifest("ClusterRole//system:basic-user"),
         manifest("ClusterRole//portkey-migrate"),
@@ -115,9 +107,9 @@ def test_kinds_of_an_own_chart_are_defined_before_it_and_their_chart_may_own_the
     ],
     ids=lambda found: found["metadata"]["name"],
 )
-def test_what_a_chart_a_controller_or_k3s_has_made_is_neither_copied_nor_named(tmp_path, found):
-    plan = plan_of(traefik_with({}, found), tmp_path)
-    assert (copied(plan), plan.not_copied) == (set(), {})
+def test_what_a_hook_a_controller_or_k3s_has_made_is_neither_copied_nor_named(tmp_path, found):
+    home = traefik_with({}, found)
+    assert (added_to(home), plan_of(home, tmp_path).not_copied) == (set(), {})
 
 
 @pytest.mark.parametrize(
@@ -128,20 +120,25 @@ def test_what_a_chart_a_controller_or_k3s_has_made_is_neither_copied_nor_named(t
         manifest("PodDisruptionBudget/edge/one", {"selector": {"matchLabels": {"app": "door"}}}),
         manifest("NetworkPolicy/edge/only-from-the-tunnel", {"ingress": [{"from": [{"namespaceSelector": {}}]}]}),
         manifest("PriorityClass//important"),
+        manifest("ConfigMap/edge/of-the-chart", **of_release("edge", "door")),
+        manifest("Secret/edge/sh.helm.release.v1.door.v1", labels={"owner": "helm", "name": "door"}),
         binding("ClusterRoleBinding//family", {"kind": "Group", "name": "oidc:family"}),
     ],
     ids=lambda found: found["metadata"]["name"],
 )
-def test_any_other_object_is_copied(tmp_path, found):
-    assert [name.rpartition("/")[2] for name in copied(plan_of(traefik_with({}, found), tmp_path))] == [found["metadata"]["name"]]
+def test_any_other_object_is_copied(found):
+    assert [name.rpartition("/")[2] for name in added_to(traefik_with({}, found))] == [found["metadata"]["name"]]
 
 
-def test_parts_of_a_product_from_manifests_are_left_to_its_chart(tmp_path):
+@pytest.mark.parametrize("is_on_talos", [False, True])
+def test_parts_of_a_product_from_manifests_are_copied_unless_talos_has_its_own(tmp_path, is_on_talos):
     labels = {"app.kubernetes.io/part-of": "argocd"}
     server = workload("Deployment/argocd/server", image="argoproj/argocd", secrets=["keys"], labels=labels)
     parts = [manifest("Secret/argocd/keys"), service("argocd", "server"), manifest("NetworkPolicy/argocd/redis", labels=labels)]
-    plan = plan_of(home_with([server, *parts, manifest("ConfigMap/argocd/argocd-cm"), ingress("argocd", "ui", "server")]), tmp_path)
-    assert (copied(plan), plan.not_copied) == ({"Ingress/argocd/ui"}, {})
+    parts.append(manifest("ConfigMap/argocd/argocd-cm"))
+    home = home_with([server, *parts, ingress("argocd", "ui", "server")], target=[server] if is_on_talos else None)
+    expected = {"Ingress/argocd/ui", *(ObjectKey.of(found).as_in_plans for found in parts if not is_on_talos)}
+    assert (added_to(home), plan_of(home, tmp_path).not_copied) == (expected, {})
 
 
 @pytest.mark.parametrize(
@@ -162,7 +159,7 @@ def test_parts_of_a_product_from_manifests_are_left_to_its_chart(tmp_path):
 def test_exception_is_named_with_its_reason(tmp_path, objects, reason):
     home = traefik_with({}, workload("DaemonSet/kube-system/announcer", image="kube-vip"), *objects)
     plan = plan_of(home, tmp_path)
-    assert (copied(plan), len(plan.not_copied)) == (set(), len(objects))
+    assert (added_to(home), len(plan.not_copied)) == (set(), len(objects))
     assert all(reason in found for found in plan.not_copied.values())
     assert any(reason in warning for warning in init._warnings(home))
 
@@ -179,23 +176,18 @@ def test_route_stays_if_the_controller_of_talos_would_ignore_its_login(tmp_path)
 
 @pytest.mark.parametrize(("choice", "expected"), [("carry", {"Secret/edge/bucket", "ConfigMap/edge/plugins"}), ("leave", set())])
 def test_objects_beside_another_component_follow_the_decision(tmp_path, choice, expected):
-    plan = plan_of(velero(manifest("ConfigMap/edge/plugins"), manifest("Schedule.velero.io/edge/nightly")), tmp_path, choice)
-    assert (copied(plan), [*plan.not_copied]) == (expected, ["Schedule.velero.io/edge/nightly"])
+    home = velero(manifest("ConfigMap/edge/plugins"), manifest("Schedule.velero.io/edge/nightly"))
+    plan = plan_of(home, tmp_path, choice)
+    assert (copies_under(plan, home) & added_to(home), [*plan.not_copied]) == (expected, ["Schedule.velero.io/edge/nightly"])
 
 
 @pytest.mark.parametrize("name", ["private.yaml", "secrets://private.yaml", "secrets+age-import:///keys/age.txt?private.yaml"])
 def test_encrypted_file_of_values_is_found_and_named(tmp_path, name):
-    door = chart_of_argo_cd("door", "traefik", workload("Deployment/edge/door", image="traefik"), helm={"valueFiles": [name]})
+    disks = chart_of_argo_cd("disks", "longhorn", workload("Deployment/edge/ui", image="longhornio/longhorn-ui"), helm={"valueFiles": [name]})
     git = {"private.yaml": {"token": "ENC[AES256_GCM,data:AAAA]", "sops": {"mac": "ENC[AES256_GCM,data:AAAA]"}}}
-    plan = plan_of(home_with(door, {"door": ChartValues({})}, git=git), tmp_path)
-    assert installation(plan, "traefik").values_of("--values")[0] == "{repo}/private.yaml"
+    plan = plan_of(home_with(disks, {"disks": ChartValues({})}, git=git), tmp_path)
+    assert installation(plan, "longhorn").values_of("--values")[0] == "{repo}/private.yaml"
     assert "private.yaml is encrypted" in " ".join(plan.doubts)
-
-
-def test_plugin_that_the_default_values_of_argo_cd_lack_is_named(tmp_path):
-    deployer, server = application("argocd", workload("Deployment/argocd/server", image="argoproj/argocd"))
-    deployer["spec"]["source"]["plugin"] = {"name": "with-helm"}
-    assert "lacks the plugin with-helm" in " ".join(plan_of(home_with([deployer, server]), tmp_path).doubts)
 
 
 @pytest.mark.parametrize("default", ["local-path", "longhorn"])
@@ -208,18 +200,18 @@ def test_local_path_is_a_default_class_only_as_on_k3s(tmp_path, default):
     assert ("storageClass.defaultClass" in found.overrides) == (default == "local-path")
 
 
-@pytest.mark.parametrize(("files", "origin"), [([], "Application/argocd/door"), (["elsewhere.yaml"], "release/edge/door")])
+@pytest.mark.parametrize(("files", "origin"), [([], "Application/argocd/disks"), (["elsewhere.yaml"], "release/edge/disks")])
 def test_release_that_argo_cd_has_taken_over_gets_the_values_of_its_application(tmp_path, files, origin):
-    traefik = workload("Deployment/edge/door", image="traefik", **of_release("edge", "door"))
-    home = home_with(chart_of_argo_cd("door", "traefik", traefik, helm={"valueFiles": files}), {"door": ChartValues({}, "traefik", "0.9.0")})
-    assert str(installation(plan_of(home, tmp_path), "traefik").origin) == origin
+    ui = workload("Deployment/edge/ui", image="longhornio/longhorn-ui", **of_release("edge", "disks"))
+    home = home_with(chart_of_argo_cd("disks", "longhorn", ui, helm={"valueFiles": files}), {"disks": ChartValues({}, "longhorn", "0.9.0")})
+    assert str(installation(plan_of(home, tmp_path), "longhorn").origin) == origin
 
 
-def test_service_for_another_computer_comes_with_its_endpoints(tmp_path):
+def test_service_for_another_computer_comes_with_its_endpoints():
     labels = {"kubernetes.io/service-name": "nas", "endpointslice.kubernetes.io/managed-by": "endpointslicemirroring-controller.k8s.io"}
     mirror = manifest("EndpointSlice/edge/nas-x7k2p", labels=labels, endpoints=[{"addresses": ["192.168.0.2"]}], ports=[{"port": 9100}])
     objects = [manifest("Service/edge/nas", {"ports": [{"port": 9100}]}), mirror]
-    assert copied(plan_of(traefik_with({}, *objects), tmp_path)) == {"Service/edge/nas", "Endpoints/edge/nas"}
+    assert added_to(traefik_with({}, *objects)) == {"Service/edge/nas", "Endpoints/edge/nas"}
 
 
 def test_finish_repeats_what_talos_still_lacks(tmp_path):
@@ -244,23 +236,23 @@ def service_for(namespace, app, **metadata):
     ("manager", "metadata", "is_copied"),
     [
         ("kubectl-expose", {"labels": OF_A_CHART}, True),
-        ("kubectl-expose", {"labels": {"helm.toolkit.fluxcd.io/name": "door", "helm.toolkit.fluxcd.io/namespace": "edge"}}, True),
+        ("kubectl-expose", {"labels": {"helm.toolkit.fluxcd.io/name": "disks", "helm.toolkit.fluxcd.io/namespace": "edge"}}, True),
         (APPLY, {"labels": OF_A_CHART}, True),
-        (APPLY, of_release("edge", "door"), False),
-        ("kubectl-edit", {"labels": OF_A_CHART}, False),
+        (APPLY, of_release("edge", "disks"), False),
+        ("kubectl-edit", {"labels": OF_A_CHART}, True),
     ],
 )
-def test_service_made_with_kubectl_is_copied_despite_the_labels_of_a_chart(tmp_path, manager, metadata, is_copied):
-    plan = plan_of(traefik_with({}, made(manager, service_for("edge", "door", **metadata))), tmp_path)
-    assert ("Service/edge/door-extra" in copied(plan)) == is_copied
+def test_service_made_with_kubectl_is_copied_despite_the_labels_of_a_chart(manager, metadata, is_copied):
+    home = longhorn_with({}, made(manager, service_for("edge", "disks", **metadata)))
+    assert ("Service/edge/disks-extra" in copies(home)) == is_copied
 
 
 @pytest.mark.parametrize("label", ["helm.sh/chart", "argocd.argoproj.io/instance"])
-def test_exposed_workload_of_the_monitoring_keeps_its_service(tmp_path, label):
+def test_exposed_workload_of_the_monitoring_keeps_its_service(label):
     grafana = workload("Deployment/monitoring/grafana", image="grafana/grafana", labels={label: "kps"})
     exposed = made("kubectl-expose", service_for("monitoring", "grafana", labels={label: "kps"}))
     home = home_with([*monitoring(grafana), exposed], {"kps": ChartValues({})})
-    assert copied(plan_of(home, tmp_path)) == {"Service/monitoring/grafana-extra"}
+    assert fates(home).of(ObjectKey.of(exposed)).way == "moves"
 
 
 @pytest.mark.parametrize(
@@ -274,11 +266,11 @@ def test_exposed_workload_of_the_monitoring_keeps_its_service(tmp_path, label):
     ],
     ids=["other command", "later", "same installation", "of an upgrade", "helm template"],
 )
-def test_object_with_the_name_of_a_component_is_copied_unless_it_was_installed_with_that(tmp_path, manager, at, labels, is_copied):
+def test_object_with_the_name_of_a_component_of_talos_is_copied_unless_it_was_installed_with_that(manager, at, labels, is_copied):
     server = workload("Deployment/argocd/argocd", image="argoproj/argocd", labels={"app.kubernetes.io/part-of": "argocd", **OF_A_CHART})
     added = [service_for("argocd", "argocd", labels=labels), manifest("ConfigMap/argocd/argocd-extra", labels=labels)]
-    plan = plan_of(home_with([made(APPLY, server), *(made(manager, found, at) for found in added)]), tmp_path)
-    assert copied(plan) == ({"Service/argocd/argocd-extra", "ConfigMap/argocd/argocd-extra"} if is_copied else set())
+    home = home_with([made(APPLY, server), *(made(manager, found, at) for found in added)], target=[server])
+    assert copies(home) == ({"Service/argocd/argocd-extra", "ConfigMap/argocd/argocd-extra"} if is_copied else set())
 
 
 def test_schedule_goes_with_the_app_of_its_deployer_only_if_it_saves_that_app():

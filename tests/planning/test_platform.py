@@ -1,14 +1,16 @@
-"""The plan gives Talos the releases and the settings of K3s' platform, or names them as left behind."""
+"""The plan copies the platform of K3s, installs the charts of what Talos needs in another form, and names what is left behind."""
 
 import pytest
 
-from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
+from portkey_migrate.apps.platform.carried import release_overrides
 from portkey_migrate.core.errors import PlanInvalid
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.planning.files.files import files
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
-from portkey_migrate.planning.platform.installs import planned_tasks
+from portkey_migrate.planning.platform import copied
+from portkey_migrate.planning.platform.charts import planned_tasks
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from tests.support.homes import answer, load, write
@@ -40,6 +42,16 @@ def traefik_with(values, *objects, **spec):
     return home_with([*from_flux("door", "traefik:3", **spec), *objects], {"door": ChartValues(values, "traefik", "37.1.1")})
 
 
+def longhorn_with(values, *objects, **spec):
+    deployed = from_flux("disks", "longhornio/longhorn-manager:v1.10.2", **spec)
+    return home_with([*deployed, *objects], {"disks": ChartValues(values, "longhorn", "1.10.2")})
+
+
+def copies(home):
+    """The names of the objects that `copy-platform` takes."""
+    return {key.as_in_plans for key in copied.fates(home).to_copy}
+
+
 @pytest.fixture
 def plan_of(tmp_path):
     def written(home):
@@ -57,18 +69,18 @@ def installation(plan, name):
 def test_release_keeps_its_name_version_and_values_but_not_its_address(plan_of):
     service = {"annotations": {"metallb.io/loadBalancerIPs": "192.168.0.80"}}
     values = {"token": "hunter2", "service": service, "trustedIPs": ["10.42.0.0/16", "192.168.0.0/24"], "serviceMonitor": {"enabled": True}}
-    home = traefik_with(values | {"env": [{"secretKeyRef": {"name": "dns"}}]}, manifest("Secret/edge/dns"), manifest("Secret/edge/other"))
+    home = longhorn_with(values | {"env": [{"secretKeyRef": {"name": "dns"}}]}, manifest("Secret/edge/dns"), manifest("Secret/edge/other"))
     plan = plan_of(home)
-    commands = plan.tasks["install-traefik"].commands
-    assert "door traefik --repo https://charts.example --version 37.1.1 --namespace edge" in " ".join(commands.run[0])
-    assert "deployment/door" in commands.done
+    commands = plan.tasks["install-longhorn"].commands
+    assert "disks longhorn --repo https://charts.example --version 1.10.2 --namespace edge" in " ".join(commands.run[0])
+    assert "deployment/disks" in commands.done
     assert plan.tasks["copy-what-charts-name"].copies == ("Secret/edge/dns",)
     for tasks in (plan.tasks.values(), planned_tasks(home)):
         assert release_overrides(tasks, home.source.all("HelmRelease")[0]) == {"service": {"annotations": {"metallb.io/loadBalancerIPs": None}}}
 
 
 def test_git_gets_no_release_whose_address_would_return_from_a_reference():
-    home = traefik_with({"loadBalancerIP": "192.168.0.80"}, valuesFrom=[{"kind": "ConfigMap", "name": "values"}])
+    home = longhorn_with({"loadBalancerIP": "192.168.0.80"}, valuesFrom=[{"kind": "ConfigMap", "name": "values"}])
     assert release_overrides(planned_tasks(home), home.source.all("HelmRelease")[0]) is None
 
 
@@ -84,75 +96,79 @@ def test_git_gets_no_release_whose_address_would_return_from_a_reference():
 )
 def test_value_that_belongs_to_k3s_or_acts_outside_is_a_decision(tmp_path, values, reason):
     with pytest.raises(PlanInvalid) as undecided:
-        load(write(traefik_with(values), tmp_path))
+        load(write(longhorn_with(values), tmp_path))
     (fault,) = (fault for fault in undecided.value.faults if "platform" in fault)
     assert reason in fault
-    assert "hunter2" not in str(files(traefik_with(values)))
+    assert "hunter2" not in str(files(longhorn_with(values)))
 
 
-def test_traefik_of_k3s_is_installed_from_the_chart_that_k3s_has_built_on(plan_of):
-    traefik = workload("Deployment/kube-system/traefik", image="rancher/mirrored-library-traefik", **of_release("kube-system", "traefik"))
-    chart = manifest("HelmChart.helm.cattle.io/kube-system/traefik", {"chart": "https://%{KUBERNETES_API}%/static/charts/traefik.tgz"})
-    found = installation(plan_of(home_with([traefik, chart], {"traefik": ChartValues({}, "traefik", "37.1.1+up37.1.0")})), "traefik")
-    assert (found.version, str(found.origin)) == ("37.1.0", "release/kube-system/traefik")
+def test_traefik_of_k3s_is_copied_with_its_two_releases_and_without_its_helm_charts(plan_of):
+    objects = [
+        workload("Deployment/kube-system/traefik", image="rancher/mirrored-library-traefik", **of_release("kube-system", "traefik")),
+        manifest("CustomResourceDefinition//middlewares.traefik.io", **of_release("kube-system", "traefik-crd")),
+    ]
+    charts = []
+    for name in ("traefik", "traefik-crd"):
+        objects.append(manifest(f"Secret/kube-system/sh.helm.release.v1.{name}.v1", labels={"owner": "helm", "name": name}))
+        charts.append(manifest(f"HelmChart.helm.cattle.io/kube-system/{name}", {"chart": f"https://%{{KUBERNETES_API}}%/static/charts/{name}.tgz"}))
+    home = home_with([*objects, *charts])
+    assert copies(home) == {ObjectKey.of(found).as_in_plans for found in objects}
+    assert "traefik" not in str([task.commands.run for task in plan_of(home).tasks.values()])
 
 
-@pytest.mark.parametrize(
-    ("chart", "image", "overrides"),
-    [
-        ("40.1.4+up40.1.0", "rancher/traefik:3.7.12", {"versionOverride": "v3.7.1"}),
-        ("40.1.4+up40.1.0", "rancher/traefik:3.6.1", {"image.tag": "3.6.1"}),
-        ("41.4.1+up41.4.0", "mirror.example:5000/rancher/traefik:3.7.12", {"image.registry": "mirror.example:5000"}),
-        ("40.1.0+0a1b2c", "rancher/traefik:3.7.12", {}),
-    ],
-)
-def test_published_chart_does_what_the_build_of_k3s_does(plan_of, chart, image, overrides):
-    traefik = workload("Deployment/kube-system/traefik", image=image, **of_release("kube-system", "traefik"))
-    values = ChartValues({"image": {"repository": "rancher/traefik", "tag": "3.7.12"}}, "traefik", chart)
-    found = installation(plan_of(home_with([traefik], {"traefik": values})), "traefik")
-    assert (found.overrides, ("--skip-schema-validation",) in found.options) == (overrides, "+up" in chart)
+def test_gateway_api_is_copied_with_its_gateways():
+    names = {"CustomResourceDefinition//gateways.gateway.networking.k8s.io", "Gateway.gateway.networking.k8s.io/edge/own"}
+    assert copies(traefik_with({}, *map(manifest, names))) == {"Deployment/edge/door", *(name.replace("//", "/") for name in names)}
 
 
-@pytest.mark.parametrize(
-    ("values", "objects", "copied"),
-    [
-        ({"providers": {"kubernetesGateway": {"enabled": False}}}, [], set()),
-        ({"extraArgs": ["--enable-gateway-api"]}, [], {"CustomResourceDefinition"}),
-        ({}, [manifest("Gateway.gateway.networking.k8s.io/edge/own")], {"CustomResourceDefinition", "Gateway.gateway.networking.k8s.io"}),
-    ],
-)
-def test_gateway_api_is_copied_if_something_uses_it(plan_of, values, objects, copied):
-    plan = plan_of(traefik_with(values, manifest("CustomResourceDefinition//gateways.gateway.networking.k8s.io"), *objects))
-    assert {key.kind for key in carried_settings(plan.tasks.values())} == copied
-    assert ("task/copy-gateway-api" in plan.subjects()[: plan.subjects().index("task/install-metrics-server")]) == bool(copied)
-
-
-def test_each_release_is_installed_unless_it_acts_outside_or_its_repository_has_a_login(plan_of):
+def test_each_release_is_copied_unless_it_is_made_for_k3s_and_only_one_that_acts_outside_is_a_decision(plan_of):
     images = {"a": "ingress-nginx/controller", "b": "ingress-nginx/controller", "kured": "kured", "flux": "flux-operator", "c": "stakater/reloader"}
     objects = [found for name, image in images.items() for found in from_flux(name, image)]
-    objects += from_flux("keda", "kedacore/keda", "https://me:hunter2@charts.example")
-    plan = plan_of(home_with(objects, {name: ChartValues({}, "ingress-nginx" if name in "ab" else name, "1.0.0") for name in (*images, "keda")}))
-    carried = {found.release for task in plan.tasks.values() for found in helm.installations(task.commands.run) if found.origin}
-    assert carried == {"a", "b", "c"}
-    assert (plan.tasks["carry-keda"].method, plan.tasks["carry-flux"].method) == ("ask", "ask")
+    home = home_with([*objects, *from_flux("keda", "kedacore/keda", "https://me:hunter2@charts.example")])
+    assert copies(home) == {f"Deployment/edge/{name}" for name in ("a", "b", "c", "flux", "keda")}
+    assert [*plan_of(home).carried_components] == ["flux"]
 
 
-def test_chart_of_an_application_gets_its_files_and_not_the_root_of_gitops(plan_of):
-    application = manifest("Application/argocd/argocd", {"source": {"path": "system/argocd", "helm": {"valueFiles": ["home.yaml"]}}})
-    server = workload("Deployment/argocd/server", image="argoproj/argocd", labels={"argocd.argoproj.io/instance": "argocd"})
+def test_chart_of_an_application_gets_its_files(plan_of):
+    application = manifest("Application/argocd/disks", {"source": {"path": "system/disks", "helm": {"valueFiles": ["home.yaml"]}}})
+    manager = workload("DaemonSet/disks/manager", image="longhornio/longhorn-manager", labels={"argocd.argoproj.io/instance": "disks"})
     git = {
-        "system/argocd/Chart.yaml": {"name": "argocd"},
-        "system/argocd/values.yaml": {"argocd-apps": {"applicationsets": {"root": {"token": "hunter2"}}}},
-        "system/argocd/home.yaml": {"argo-cd": {"loadBalancerIP": "192.168.0.80"}},
+        "system/disks/Chart.yaml": {"name": "disks"},
+        "system/disks/values.yaml": {"longhorn": {"token": "hunter2"}},
+        "system/disks/home.yaml": {"longhorn": {"loadBalancerIP": "192.168.0.80"}},
     }
-    found = installation(plan_of(home_with([application, server], {"argocd": ChartValues({})}, git=git)), "argocd")
-    assert (found.chart, str(found.origin)) == ("{repo}/system/argocd", "Application/argocd/argocd")
-    assert ("--values", "{repo}/system/argocd/home.yaml") in found.options
-    assert found.overrides == {"argocd-apps.applicationsets": None, "argo-cd.loadBalancerIP": None}
+    found = installation(plan_of(home_with([application, manager], {"disks": ChartValues({})}, git=git)), "longhorn")
+    assert (found.chart, str(found.origin)) == ("{repo}/system/disks", "Application/argocd/disks")
+    assert ("--values", "{repo}/system/disks/home.yaml") in found.options
+    assert found.overrides == {"longhorn.loadBalancerIP": None}
+
+
+@pytest.mark.parametrize(
+    ("keys", "files"),
+    [
+        ({"valuesFile": "values.yaml"}, ["{repo}/disks/values.yaml"]),
+        ({"valuesFile": "values.yaml", "additionalValuesFiles": ["../more.yaml"]}, ["{repo}/disks/values.yaml", "{repo}/more.yaml"]),
+        ({"valuesFile": "missing.yaml"}, []),
+        ({"valuesFile": "values.yaml", "valuesInline": {"token": "hunter2"}}, []),
+    ],
+)
+def test_chart_that_kustomize_renders_gets_its_files_of_values_or_a_doubt(plan_of, keys, files):
+    application = manifest("Application/argocd/disks", {"source": {"path": "disks"}})
+    labels = {"argocd.argoproj.io/instance": "disks", "helm.sh/chart": "longhorn-1.9.1"}
+    manager = workload("DaemonSet/longhorn-system/manager", image="longhornio/longhorn-manager:v1.9.1", labels=labels)
+    git = {
+        "disks/kustomization.yaml": {"helmCharts": [{"name": "other", "valuesFile": "other.yaml"}, {"name": "longhorn", **keys}]},
+        "disks/values.yaml": {"persistence": {"defaultClassReplicaCount": 1}},
+        "more.yaml": {},
+    }
+    plan = plan_of(home_with([application, manager], {"disks": ChartValues({})}, git=git))
+    found = installation(plan, "longhorn")
+    assert (found.version, [*found.values_of("--values")]) == ("1.9.1", files)
+    assert ("values of longhorn were not found" in " ".join(plan.doubts)) == (not files)
 
 
 def test_each_setting_is_copied_or_named_with_its_reason(plan_of):
-    copied = [
+    settings = [
         manifest("RecurringJob.longhorn.io/longhorn-system/nightly"),
         manifest("ConfigMap/kube-system/coredns-custom", data={"home.server": "home:53 { forward . 192.168.0.2 }"}),
         manifest("StorageClass//two", provisioner="driver.longhorn.io"),
@@ -161,20 +177,20 @@ def test_each_setting_is_copied_or_named_with_its_reason(plan_of):
         manifest("StorageClass//ssd", provisioner="driver.longhorn.io", parameters={"diskSelector": "ssd"}),
         manifest("Plan.upgrade.cattle.io/a/k3s"),
     ]
-    plan = plan_of(home_with([*CERT_MANAGER, *copied, *left]))
-    assert {key.name for key in carried_settings(plan.tasks.values())} == {"account", "acme", "nightly", "coredns-custom", "two"}
-    assert "values of cert-manager were not found" in " ".join(plan.doubts)
+    home = home_with([*CERT_MANAGER, *settings, *left])
+    plan = plan_of(home)
+    assert {key.name for key in copied.missing(home)} == {"cert-manager", "account", "acme", "nightly", "coredns-custom", "two"}
     assert plan.not_copied == {
         "Plan.upgrade.cattle.io/a/k3s": "they upgrade or configure K3s",
         "StorageClass/ssd": "they are bound to nodes or disks of K3s",
     }
 
 
-@pytest.mark.parametrize(("on_talos", "copied"), [([], {"acme", "account"}), ([ISSUER], set())])
-def test_talos_with_the_component_gets_only_the_settings_that_it_lacks(plan_of, on_talos, copied):
+@pytest.mark.parametrize(("on_talos", "lacking"), [([], {"acme", "account"}), ([ISSUER], {"account"}), ([ISSUER, ACCOUNT], set())])
+def test_talos_with_the_component_gets_only_the_settings_that_it_lacks(plan_of, on_talos, lacking):
     target = [CERT_MANAGER[0], manifest("CustomResourceDefinition//clusterissuers.cert-manager.io"), *on_talos]
-    plan = plan_of(home_with(CERT_MANAGER, target=target))
-    assert ({key.name for key in carried_settings(plan.tasks.values())}, "install-cert-manager" in plan.tasks) == (copied, False)
+    home = home_with(CERT_MANAGER, target=target)
+    assert ({key.name for key in copied.missing(home)}, "copy-platform" in plan_of(home).tasks) == (lacking, bool(lacking))
 
 
 def test_talos_with_cert_manager_keeps_its_values_and_gets_the_webhook(plan_of):
@@ -183,8 +199,9 @@ def test_talos_with_cert_manager_keeps_its_values_and_gets_the_webhook(plan_of):
         "certs": ChartValues({"replicaCount": 2}, "cert-manager", "1.0.0"),
         "dns": ChartValues({"zone": "a"}, "cert-manager-webhook-dns", "2.0.0"),
     }
-    plan = plan_of(home_with(objects, values, target=CERT_MANAGER))
-    assert (installation(plan, "dns-in-edge").version, "install-cert-manager" in plan.tasks) == ("2.0.0", False)
+    home = home_with(objects, values, target=CERT_MANAGER)
+    plan = plan_of(home)
+    assert copies(home) == {"Deployment/edge/dns"}
     assert "that they have on K3s: certs." in " ".join(plan.doubts)
 
 

@@ -21,7 +21,7 @@ from portkey_migrate.planning.files.phases import phases
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.order.obstacles import obstacles_of
-from portkey_migrate.planning.platform.installs import wanted
+from portkey_migrate.planning.platform.charts import wanted
 from portkey_migrate.planning.platform.talos_pools import FreeRanges
 from portkey_migrate.systems import helm
 from tests.support.homes import HomeOf, answer, load, write

@@ -17,9 +17,10 @@ from portkey_migrate.planning.files import relocations, retirement
 from portkey_migrate.planning.files.commits import needed_commits
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.order.search import Wave
-from portkey_migrate.planning.platform import gitops, ingress, installs, talos_pools
+from portkey_migrate.planning.platform import gitops, installs, talos_pools
 from portkey_migrate.planning.platform.addresses import kept, serves_at_nodes
 from portkey_migrate.planning.platform.charts import KUBECTL
+from portkey_migrate.planning.platform.ingress_addresses import ingress_addresses, talos_has_a_pool
 from portkey_migrate.planning.platform.installs import Item
 from portkey_migrate.planning.platform.platform_services import ending_with_k3s
 from portkey_migrate.traffic.home_dns import dns_servers
@@ -187,13 +188,13 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     yield from installs.tasks_after_apps(home)
     yield from gitops.tasks_after_apps(home)
     has_names = any(app.hosts for app in home.apps)
-    of_ingress, staying = ingress.addresses(home) if has_names else ([], [])
+    of_ingress, staying = ingress_addresses(home)
     # After either task, `migrate finish` and the conversion of the last server check the names.
     if of_ingress:
         yield Item({"task": "move-ingress-address"}, "so your DNS records and port forwarding stay as they are")
     if has_names and (staying or not of_ingress):
         yield Item({"task": "names-lead-to-talos"}, "says which DNS records to change, and checks them")
-    moving = {address for app in home.apps if ingress.talos_has_a_pool(home) and not app.installed for address in app.moving_addresses}
+    moving = {address for app in home.apps if talos_has_a_pool(home) and not app.installed for address in app.moving_addresses}
     ending = {app.name: [address for address in app.addresses if address not in moving] for app in home.apps}
     ending |= {name: [place for place in places if place not in of_ingress] for name, places in ending_with_k3s(home).items()}
     if moved := [f"{name} ({', '.join(addresses)})" for name, addresses in ending.items() if addresses]:

@@ -62,7 +62,7 @@ def named_objects(home: Home) -> list[ObjectKey]:
     fates = copied.fates(home)
     index = home.assignment.index
     releases = charts.releases(home)
-    named = {key for release in releases if release.origin for key in _named_in(release, home)}
+    named = {key for release in releases if release.origin or release.files for key in _named_in(release, home)}
     named.update(*(backup_secrets(release, home) for release in releases if release.component.name == LONGHORN))
     of_rook = set(filter(fates.exceptions.is_served_by_rook, index.of_kind("StorageClass")))
     named.update(key for key in index.of_kind("Secret") if key in index.owners and fates.origins.comes_with_a_chart(index.owners[key]))

@@ -112,7 +112,7 @@ def doubts(home: Home) -> Iterator[str]:
     """What these charts do not get of K3s, with the consequence."""
     found = releases(home)
     yield from filter(None, map(_version_doubt, found))
-    if defaults := [release.name for release in found if release.origin is None and not release.folder and _is_of_the_owner(release, home)]:
+    if defaults := [release.name for release in found if not release.has_values_of_k3s and _is_of_the_owner(release, home)]:
         yield (
             f"The Helm values of {', '.join(defaults)} were not found, so Talos gets the defaults. Add your settings to the task as `overrides`. "
             "If a chart in Git has them, run `migrate init --replan --repo PATH`."

@@ -18,9 +18,10 @@ from portkey_migrate.core.yaml_writer import decide
 from portkey_migrate.inspection.network.cluster_networks import FIXED_PLACES
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.storage.ways import LONGHORN
-from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.home import Home, once_per_home
 from portkey_migrate.planning.platform import rook
 from portkey_migrate.planning.platform.addresses import kept, of_machines
+from portkey_migrate.planning.platform.ingress_addresses import ingress_addresses
 from portkey_migrate.planning.platform.longhorn_values import longhorn_values
 from portkey_migrate.planning.platform.releases import Release
 from portkey_migrate.systems.helm import address_requests, load_balancer_classes, texts_in
@@ -71,7 +72,7 @@ def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, s
     yield from release.component.overrides
     if release.component.name == "local-path-provisioner" and home.source.all("PodVolumeBackup.velero.io"):
         yield "storageClass.defaultVolumeType", "local", "Velero skips hostPath volumes"
-    if release.origin is None and not release.folder:
+    if not release.has_values_of_k3s:
         yield from ((path, value, "as on K3s") for path, value in release.component.without_release)
         if release.component.name == "local-path-provisioner" and _is_local_path_default(home):
             yield "storageClass.defaultClass", True, "as on K3s"
@@ -111,7 +112,12 @@ def traces_of_k3s(value: Any, home: Home) -> set[str]:
         with suppress(ValueError):
             network = IPv4Network(address, strict=False)
             traces |= {address} if any(map(network.subnet_of, own)) and not _is_the_same_on_talos(network, home) else set()
-    return traces - kept(home) if traces else traces
+    return traces - _addresses_that_talos_gets(home) if traces else traces
+
+
+@once_per_home
+def _addresses_that_talos_gets(home: Home) -> set[str]:
+    return kept(home) if home.all_at_once else set(ingress_addresses(home).moving)
 
 
 def _is_the_same_on_talos(network: IPv4Network, home: Home) -> bool:

@@ -51,6 +51,10 @@ class Release:
         return self.version.partition("+")[0]
 
     @property
+    def has_values_of_k3s(self) -> bool:
+        return self.origin is not None or bool(self.folder or self.files)
+
+    @property
     def has_usual_chart(self) -> bool:
         return self.chart == (self.component.chart or self.component.name)
 
@@ -63,7 +67,7 @@ def releases_of(component: Product, home: Home) -> list[Release]:
     found = [release for release in found if not _changes_ceph(release.deployer, home)]
     rest = [key for workloads in groups.values() for key in workloads if not any(key in release.workloads for release in found)]
     if (rest or not found) and not any(release.has_usual_chart for release in found):
-        found.append(_usual(component, rest, home))
+        found.append(_with_values_of_kustomize(_usual(component, rest, home), home))
     return sorted(found, key=lambda release: not release.has_usual_chart)
 
 
@@ -121,6 +125,25 @@ def _usual(component: Product, workloads: Sequence[ObjectKey], home: Home) -> Re
     values = home.values_in_git(f"{folder}/values.yaml") if folder else None
     release = Release(component, component.name, namespace, chart, component.repository, version, workloads, folder=folder, values=values or {})
     return replace(release, running=running, program="" if folder else program)
+
+
+def _with_values_of_kustomize(release: Release, home: Home) -> Release:
+    """A release gets the files of values with which Argo CD renders its chart through `helmCharts` of a kustomization."""
+    deployer = home.assignment.deployers.source_of(release.workloads[0]) if release.workloads else None
+    if deployer is None or deployer.kind != "Application" or release.folder:
+        return release
+    folder = _folder_of(chart_source(home.assignment.objects[deployer]))
+    kustomization = home.values_in_git(f"{folder}/kustomization.yaml") or home.values_in_git(f"{folder}/kustomization.yml")
+    chart = next((chart for chart in value_at(kustomization, "helmCharts") or () if chart.get("name") == release.chart), None)
+    if chart is None or chart.get("valuesInline"):  # these can be secret, so the plan must not have them
+        return release
+    names = filter(None, (chart.get("valuesFile"), *(chart.get("additionalValuesFiles") or ())))
+    files = [posixpath.normpath(f"{folder}/{name}") for name in names]
+    layers = [home.values_in_git(file) for file in files]
+    if None in layers:
+        return release
+    values = reduce(merged, filter(None, layers), dict[str, Any]())
+    return replace(release, name=chart.get("releaseName") or release.name, files=files, values=values)
 
 
 def as_on_k3s(component: Product, deployer: ObjectKey, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:

@@ -11,9 +11,8 @@ from contextlib import ExitStack
 from datetime import datetime
 
 from tests.e2e.benchmark_downtime import show
-from tests.e2e.benchmark_whole_move import install_release
 from tests.e2e.case import Case, OwnClusters
-from tests.e2e.operating import PLAN_NAME
+from tests.e2e.operating import PLAN_NAME, install_release
 from tests.e2e.real_platform import RealPlatform, carry_all_components, is_ready
 from tests.e2e.site import charts, cloudnative_pg
 from tests.e2e.site.network import run

@@ -16,10 +16,9 @@ from collections import Counter
 from typing import NamedTuple
 
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
-from tests.e2e import programs
 from tests.e2e.benchmark_downtime import deploy, failed, show, used
 from tests.e2e.case import Case
-from tests.e2e.operating import PLAN_NAME, install_wheel
+from tests.e2e.operating import PLAN_NAME, install_release
 from tests.e2e.site.network import run
 
 BASELINE = "723e3c26"
@@ -39,12 +38,6 @@ class Move(NamedTuple):
     @property
     def seconds(self):
         return self.steps.total()
-
-
-def install_release(folder, commit=BASELINE):
-    run("git", "-C", programs.REPOSITORY, "archive", "--prefix=source/", f"--output={folder / 'source.tar'}", commit)
-    run("tar", "-x", "-C", folder, "-f", folder / "source.tar")
-    return install_wheel(folder, folder / "source")
 
 
 def pull_images(clusters):
@@ -112,7 +105,7 @@ def compare(title, moves, figure):
 
 
 def test_whole_move_is_faster_than_that_of_the_release(tmp_path_factory, installed, site, clusters):
-    commands = {BASELINE: install_release(tmp_path_factory.mktemp("release")), NOW: installed}
+    commands = {BASELINE: install_release(tmp_path_factory.mktemp("release"), BASELINE), NOW: installed}
     run(sys.executable, "-m", "compileall", "-q", "-j0", *(folder.parent for folder in commands.values()))  # as pip does for an owner
     pull_images(clusters)
     moves = {BASELINE: [], NOW: []}

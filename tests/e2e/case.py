@@ -4,6 +4,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from unittest import mock
 
 import yaml
 
@@ -25,6 +26,7 @@ class Case(Operator):
         self.clusters = [cluster for cluster in (source, target) if cluster]
         super().__init__(folder, installed, self.clusters)
         self.judge = None
+        self.planner = None  # the directory with the `migrate` of an earlier release, if that writes the plan
         self.excused_outages = []  # the start and end of each outage that the test itself has caused
         self.reports = Reports(self)
         self.own_namespaces = None  # in a shared home: those of the current test
@@ -104,7 +106,9 @@ class Case(Operator):
             yield "changed plan: phases/apps.yaml is not what `migrate init` has written"
 
     def _run_init(self):
-        self.migrate(f"init --source-context {self.source.machine.name} --target-context {self.target.machine.name}")
+        path = f"{self.planner}:{self.environment['PATH']}" if self.planner else self.environment["PATH"]
+        with mock.patch.dict(self.environment, PATH=path):
+            self.migrate(f"init --source-context {self.source.machine.name} --target-context {self.target.machine.name}")
         settings = self.folder / "phases" / "migration.yaml"
         # The Pods of an operator that an earlier test has removed can still be ending.
         settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", "leave"))

@@ -13,7 +13,7 @@ from portkey_migrate.systems.kube.http_client import HttpClient
 from portkey_migrate.systems.local.real import RealTransport
 from tests.e2e import durations, programs, selection
 from tests.e2e.case import Case
-from tests.e2e.operating import install_wheel
+from tests.e2e.operating import install_release, install_wheel
 from tests.e2e.shared_home import SharedHome, share_of
 from tests.e2e.site import cilium, hardware, policies, roomy_disk, traefik, volsync
 from tests.e2e.site.api_server import ApiServer
@@ -84,6 +84,12 @@ def site(tmp_path_factory, request):
 def installed(tmp_path_factory):
     """The folder with the command `migrate` of the wheel."""
     return install_wheel(tmp_path_factory.mktemp("wheel"))
+
+
+@pytest.fixture(scope="session")
+def planner_with_charts(tmp_path_factory):
+    """The same of release 0.4.0, whose plans install the whole platform from charts. It needs that commit in the checkout."""
+    return install_release(tmp_path_factory.mktemp("release"), "9ab15901")
 
 
 @pytest.fixture(scope="session")

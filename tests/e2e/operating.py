@@ -31,6 +31,12 @@ def install_wheel(folder, source=programs.REPOSITORY):
     return environment / "bin"
 
 
+def install_release(folder, commit):
+    run("git", "-C", programs.REPOSITORY, "archive", "--prefix=source/", f"--output={folder / 'source.tar'}", commit)
+    run("tar", "-x", "-C", folder, "-f", folder / "source.tar")
+    return install_wheel(folder, folder / "source")
+
+
 def merged(old, change):
     """`old` with the values of `change`, at any depth."""
     if isinstance(old, dict) and isinstance(change, dict):

@@ -13,7 +13,7 @@ REFLECTS = "reflector.v1.k8s.emberstack.com/reflects"
 
 
 class SecretsHome(FluxHome):
-    """Talos has storage, Traefik and Flux' controllers. The plan installs the three controllers."""
+    """Talos has storage, Traefik and Flux' controllers. The plan copies the three controllers."""
 
     apps = ("diary", "safe")
     components = ("coredns", "local-path", "traefik")

@@ -63,7 +63,7 @@ def release_overrides(tasks: Iterable[Task], helm_release: Object) -> dict[str, 
 
 
 @check(
-    real_case="test_platform.py::test_talos_gets_the_values_and_settings_of_k3s",
+    real_case="test_platform.py::test_platform_is_checked_copied_and_compared",
     needs_target=False,
     sources="facts/certificates-and-secrets#certificates, facts/certificates-and-secrets#secrets-in-git",
     settled_by=("time",),

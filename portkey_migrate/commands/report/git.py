@@ -12,6 +12,7 @@ from portkey_migrate.moves.rebuild.page import Needs
 
 _SHOWN = 8
 _NEEDS = {
+    "components": "a saved copy of these components",
     "objects": "a saved copy of",
     "values": "the saved Helm values of",
     "installations": "your own installation of",

@@ -84,14 +84,10 @@ class _Files(SimpleHTTPRequestHandler):
 
 
 def use_in_plan(folder):
-    """Replaces the address of each chart in the plan, as the owner of a mirror would. Returns the version of each chart.
-
-    The snapshot controller comes from a Git repository, and no storage here has snapshots, so its task is deleted.
-    """
+    """Replaces the address of each chart in the plan, as the owner of a mirror would. Returns the version of each chart."""
     versions = {}
     for file in (folder / "phases").glob("[0-9]*.yaml"):
         phase = yaml.safe_load(file.read_text())
-        phase["do"] = [row for row in phase["do"] if "run" not in row or row["task"] != "install-snapshot-controller"]
         for task in (row for row in phase["do"] if "run" in row):
             for words in task["run"] if isinstance(task["run"][0], list) else [task["run"]]:
                 if "--repo" in words:

@@ -7,6 +7,9 @@ import json
 import os
 import re
 import shutil
+import threading
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 import yaml
@@ -46,13 +49,15 @@ def load_home(owner):
     owner.create("target", [manifest("Node//shed", status={"nodeInfo": NODES["target"]})])
 
 
-def with_local_definitions(owner):
-    """The task `install-gateway-api`, with the files of the Go module that Cilium is built with."""
+def use_local_definitions(owner):
+    """The task `download-gateway-api` gets the files of the Go module that Cilium is built with, in place of those on GitHub."""
     module = json.loads(run("go", "mod", "download", "-json", "sigs.k8s.io/gateway-api", cwd=programs.HERE / "go" / "cilium", env=ENVIRONMENT))
     assert module["Version"] == GATEWAY_API_VERSION
-    (phase,) = owner.folder.glob("phases/*-bootstrap-talos.yaml")
-    rows = yaml.safe_load(re.sub(rf"https://\S+/gateway-api/{GATEWAY_API_VERSION}", module["Dir"], phase.read_text()))["do"]
-    return next(row for row in rows if row.get("task") == "install-gateway-api")
+    server = ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=module["Dir"]))
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    file = owner.folder / "talos/gateway-api/kustomization.yaml"
+    file.write_text(re.sub(rf"https://\S+/gateway-api/{GATEWAY_API_VERSION}", f"http://127.0.0.1:{server.server_port}", file.read_text()))
+    return server
 
 
 def on_talos(owner, what):
@@ -74,7 +79,7 @@ def start_operator(owner, folder):
 def test_gateways_get_addresses_and_a_private_service_gets_none(owner, tmp_path):
     load_home(owner)
     tasks = owner.init("")
-    gateway_api = with_local_definitions(owner)
+    github = use_local_definitions(owner)
     shutil.rmtree(owner.folder / "phases")
     owner.init()
     helm = tasks["install-cilium"]["run"][0]
@@ -82,8 +87,10 @@ def test_gateways_get_addresses_and_a_private_service_gets_none(owner, tmp_path)
     owner.publish(programs.find("cilium-agent").with_name("chart"), helm[helm.index("--version") + 1])
     kubelet = Repeated(lambda: start_operator(owner, tmp_path / "settings"), 1)
     try:
-        owner.advance(gateway_api, tasks["install-cilium"], tasks["copy-platform-settings"], tasks["create-gateways"])
+        owner.advance(*(tasks[name] for name in ("download-gateway-api", "install-gateway-api", "install-cilium", "copy-platform")))
     finally:
+        github.shutdown()
+        github.server_close()
         kubelet.stop()
     assert SETTINGS.items() < on_talos(owner, "--namespace=kube-system configmap/cilium-config")["data"].items()
     for name in ("home", "pinned"):

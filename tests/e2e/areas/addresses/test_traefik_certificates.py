@@ -71,14 +71,10 @@ def renew(case, cluster):
     return new
 
 
-def install_the_platform(case, folder):
+def install_the_platform(case):
     case.init()
-    server = charts.serve(case.site, folder, charts.use_in_plan(case.folder))
-    case.stack.callback(server.server_close)
-    case.stack.callback(server.shutdown)
     assert "no Traefik of Talos continues the resolver le" in case.do(f"advance {TASK}", status=None), "traefik-certificates-can-move has to block"
-    for task in ("download-charts", "copy-what-charts-name", "install-traefik"):
-        case.do(f"advance task {task}")
+    case.do("advance task copy-platform")
 
 
 def copy_back_as_the_guide_says(case):
@@ -92,7 +88,7 @@ def copy_back_as_the_guide_says(case):
 def test_app_with_the_http_challenge_moves_and_no_certificate_is_ordered(pebble, case, tmp_path_factory):
     first = deploy_the_shop(case, pebble, tmp_path_factory.mktemp("release"))
     keys = acme.private_keys(case.source)
-    install_the_platform(case, tmp_path_factory.mktemp("charts"))
+    install_the_platform(case)
     case.use_printed_roles()
     screens = [case.do(f"advance {TASK}")]
     assert ("serves 1 certificate of K3s" in screens[0], certificate_of(case.target)) == (True, first)

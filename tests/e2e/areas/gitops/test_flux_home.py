@@ -47,8 +47,8 @@ def plan(home):
 
 
 def install_the_platform(home):
-    """Helm needs an administrator."""
-    home.advance_until("copy-platform-settings")
+    """The copy needs an administrator."""
+    home.advance_until("task/copy-platform is done")
     home.use_printed_roles()
     assert "missing permissions" not in home.migrate("preflight")
 

@@ -188,7 +188,34 @@ def assert_that_a_new_folder_becomes_an_app(home):
     assert (generated(home.target), home.target.get("/api/v1/namespaces/upgrades")) == ({"blog", "shop"}, None)
 
 
-def test_git_manages_what_it_managed_before(home):
+def test_copied_monitoring_follows_argo_cd_and_its_alertmanager_moves_as_an_app(home):
+    plan(home)
+    home.advance_until("task/copy-applications is done")
+    assert (len(home.target.workloads("monitoring")), home.target.get(f"{ALERTMANAGERS}/main")) == (1, None)
+    home.advance_until("migrate git")
+    before = workloads(home.target)
+    assert [*home.json("git")["notes"].values()] == [["upgrades"]]
+    home.commit(home.folder / "git")
+    home.do("advance task git-takes-over")
+    assert automated(home.target) == {"talos-root", "certs", "monitoring", "blog"}
+    assert (workloads(home.target), alertmanagers(home)) == (before, [0, 1])
+
+    home.do("rollback app main")
+    assert alertmanagers(home) == [1, 0]
+    home.do("advance app main --to protected")
+    home.do("advance app main --to committed")
+    home.commit_what_migrate_writes()
+    home.do("advance task git-takes-over")
+    finish(home)
+    assert_that_a_sync_changes_nothing(home)
+    change_in_git(home, "talos-apps/application/argocd/monitoring.yaml", "24h", "48h")
+    wait_for("the new value", lambda: home.target.get(f"{ALERTMANAGERS}/main")["spec"] == {"replicas": 1, "retention": "48h"})
+    assert home.faults() == []
+
+
+@pytest.mark.for_releases
+def test_git_manages_what_it_managed_before(home, planner_with_charts):
+    home.planner = planner_with_charts
     plan(home)
     install_the_platform(home)
     let_git_take_over(home)
@@ -231,7 +258,6 @@ def test_flux_manages_the_monitoring_and_a_rollback_suspends_it(tmp_path, instal
         home.bootstrap()
         home.init()
         home.advance_until("migrate git")
-        home.do("advance task remove-zero-replicas")
         assert home.json("git")["notes"] == {}
         home.commit_what_migrate_wrote()
         home.do("advance task git-takes-over")

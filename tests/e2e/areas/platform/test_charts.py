@@ -7,6 +7,8 @@ import shutil
 from functools import partial
 from http.server import SimpleHTTPRequestHandler
 
+import pytest
+
 from tests.e2e import programs, releases
 from tests.e2e.case import CASES
 from tests.e2e.judge.users import ask
@@ -57,7 +59,8 @@ def test_chart_is_installed_from_its_download_and_a_failed_release_is_not_done(c
     server.server_close()
 
 
-def test_release_is_compared_with_k3s_and_keeps_its_password(case, tmp_path):
+@pytest.mark.for_releases
+def test_release_is_compared_with_k3s_and_keeps_its_password(case, tmp_path, planner_with_charts):
     """The owner has changed a Secret of the chart, has that value in an encrypted file, and has added a route with an allow list."""
     source, target = case.source, case.target
     charts.package(tmp_path, {"cert-manager": "1.2.3"}, **{"cert-manager": (CASES / "chart-with-a-password.yaml").read_text})
@@ -71,6 +74,7 @@ def test_release_is_compared_with_k3s_and_keeps_its_password(case, tmp_path):
     source.kubectl("patch", "secret/certs", "--namespace=edge", '--patch={"stringData": {"token": "canary-of-the-file"}}')
     case.apply("beside-a-chart.yaml")
     source.wait_for_workloads("edge")
+    case.planner = planner_with_charts
     case.init()
     charts.use_in_plan(case.folder)
 

@@ -1,11 +1,11 @@
-"""A Talos cluster that lacks one component and the settings of K3s gets them, with the real Helm and the real CoreDNS."""
+"""A Talos cluster that lacks one component and the settings of K3s gets them: as a copy, or with the real Helm for a plan of 0.4.0."""
 
 import json
+import re
 from functools import partial
 from http.server import SimpleHTTPRequestHandler
 
 import pytest
-import yaml
 
 from tests.e2e.case import CASES
 from tests.e2e.operating import PLAN_NAME
@@ -15,6 +15,8 @@ from tests.e2e.site import charts
 from tests.e2e.site.waiting import wait_for
 
 COREFILE = "/api/v1/namespaces/kube-system/configmaps/coredns"
+CERTS = "/apis/apps/v1/namespaces/edge/deployments/certs"
+OWN_ZONE = "\noffice:53 {\n  hosts {\n    192.0.2.10 nas.office\n  }\n}\n"
 DEFINITION = """\
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -59,14 +61,56 @@ def coredns_pods(cluster):
     return {pod["metadata"]["name"] for pod in pods if "deletionTimestamp" not in pod["metadata"]}
 
 
-def test_talos_gets_the_values_and_settings_of_k3s(case, chart):
-    source, target = case.source, case.target
+def install_cert_manager(case, chart):
+    """Returns the command that upgrades it."""
+    source = case.source
     upgrade = partial(helm, source, "upgrade", "--install", "certs", chart, "--namespace=edge", "--create-namespace", "--reuse-values")
     upgrade(f"--set=greeting=canary-in-a-value,login=dns-login,service.loadBalancerIP={source.machine.address},service.port=81")
     wait_for("the ClusterIssuer", lambda: source.kubectl("apply", f"--filename={CASES / 'platform-settings.yaml'}"))
     source.kubectl("apply", "--filename=-", stdin=CUSTOM_DNS)
     case.deploy("blog.yaml")
     source.kubectl("annotate", "--namespace=blog", "ingress/blog", "cert-manager.io/cluster-issuer=acme")
+    return upgrade
+
+
+def test_platform_is_checked_copied_and_compared(case, chart):
+    source, target = case.source, case.target
+    upgrade = install_cert_manager(case, chart)
+    corefile = source.get(COREFILE)["data"]
+    case.cleanups.callback(source.patch, COREFILE, {"data": corefile})
+    source.patch(COREFILE, {"data": {"Corefile": corefile["Corefile"] + OWN_ZONE}})
+    source.patch(CERTS, {"spec": {"template": {"spec": {"volumes": [{"name": "data", "hostPath": {"path": "/data/certs"}}]}}}})
+    case.init()
+    assert "mounts /data/certs, which Talos does not have" in case.migrate("advance task platform-fits-talos", status=None)
+    source.patch(CERTS, {"spec": {"template": {"spec": {"volumes": None}}}})
+    assert "settings-are-on-target" in case.blocking_checks("app blog")
+
+    screens = [case.migrate(f"advance task {task}") for task in ("platform-fits-talos", "copy-platform")]
+    assert "platform-copy-is-current" not in case.blocking_checks("task copy-platform")
+    upgrade("--set=service.port=82")
+    assert "platform-copy-is-current" in case.blocking_checks("task copy-platform")
+    screens.append(case.migrate("advance task copy-platform"))
+    assert helm(target, "get", "values", "certs", "--namespace=edge") == helm(source, "get", "values", "certs", "--namespace=edge")
+    case.migrate("advance app blog --to protected -y")
+    assert [resolved(target, name) for name in ("printer.lan", "nas.office")] == ["192.0.2.9", "192.0.2.10"]
+
+    assert "everything-is-assigned" not in case.blocking_checks("task nothing-is-forgotten")
+    target.kubectl("delete", "storageclass/kept")
+    refusal = case.migrate("preflight task nothing-is-forgotten", status=None)
+    assert "Talos lacks StorageClass/kept" in refusal
+    for command in re.findall(r"migrate (\w+ task copy-platform)", refusal):
+        case.migrate(command, answer=agree)
+    assert "everything-is-assigned" not in case.blocking_checks("task nothing-is-forgotten")
+    assert case.faults() == []
+    assert [path for path in case.folder.rglob("*") if path.is_file() and b"canary-in-a" in path.read_bytes()] == []
+    assert "canary-in-a" not in "".join(screens)
+
+
+@pytest.mark.for_releases
+def test_talos_gets_the_values_and_settings_of_k3s(case, chart, planner_with_charts):
+    source, target = case.source, case.target
+    upgrade = install_cert_manager(case, chart)
+    case.planner = planner_with_charts
     case.init()
     phase = case.folder / "phases/1-platform.yaml"
     phase.write_text(phase.read_text().replace("https://charts.jetstack.io", charts.URL))
@@ -104,18 +148,14 @@ def misspelt_dns(case):
 
 @in_home("tasks", misspelt_dns, "blog.yaml")
 def test_corefile_that_coredns_refuses_is_shown_and_can_be_corrected(case):
-    refusal = " ".join(case.migrate("advance task copy-platform-settings", answer=agree, status=6).split())
-    for words in ("Unknown directive 'hostz'", "edit configmap coredns", "out of `copies`", "The new Corefile stays"):
+    refusal = case.migrate("advance task copy-platform", answer=agree, status=6)
+    for words in ("Unknown directive 'hostz'", "edit configmap coredns", "make the same correction on K3s", "The new Corefile stays"):
         assert words in refusal
 
     corrected = case.target.get(COREFILE)["data"]["Corefile"].replace("hostz", "hosts")
     case.target.patch(COREFILE, {"data": {"Corefile": corrected}})
-    phase = case.folder / "phases/1-platform.yaml"
-    platform = yaml.safe_load(phase.read_text())
-    task = next(item for item in platform["do"] if item.get("task") == "copy-platform-settings")
-    task["copies"].remove("ConfigMap/kube-system/coredns-custom")
-    phase.write_text(yaml.safe_dump(platform))
-    case.migrate("advance task copy-platform-settings", answer=agree)
+    case.source.kubectl("apply", "--filename=-", stdin=CUSTOM_DNS)
+    case.migrate("advance task copy-platform", answer=agree)
     case.migrate("advance app blog --to protected -y")
     wait_for("the name of coredns-custom", lambda: resolved(case.target, "printer.lan") == "192.0.2.9")
     assert case.faults() == []

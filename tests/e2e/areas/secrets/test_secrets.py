@@ -52,7 +52,7 @@ def install_the_platform(home):
     home.init()
     assert "lab-tls" not in (home.folder / "phases/migration.yaml").read_text()
     home.migrate("preflight")
-    home.advance_until("copy-platform-settings")
+    home.advance_until("task/copy-platform is done")
     home.use_printed_roles()
 
 
@@ -157,8 +157,8 @@ def finish_after_further_renewals(home):
     follow_the_remedy(home, "", "everything-is-assigned")
 
     home.source.patch(STORE, {"spec": {"refreshInterval": 77}})
-    assert "migrate advance task copy-platform-settings" in home.do("finish", status=BLOCKED)
-    home.do("advance task copy-platform-settings")
+    assert "migrate advance task copy-platform" in home.do("finish", status=BLOCKED)
+    home.do("advance task copy-platform")
     assert home.target.get(STORE)["spec"]["refreshInterval"] == 77
     home.do("finish")
     assert value_of(home.target, CA, "tls.key") == value_of(home.source, CA, "tls.key")

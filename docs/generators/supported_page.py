@@ -19,7 +19,8 @@ Generated from the code by `make docs`. Do not edit this page.
 """
 _STATES = "`migrate advance` can stop at each gate."
 _VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](platform.md#versions).
-For a component, the version is that of its chart, and a [copied](platform.md#the-copy) one keeps the version of K3s. The last column shows the newest version whose program
+For a component, the version is that of its chart, and a [copied](platform.md#the-copy) one keeps the version of K3s.
+The last column shows the newest version whose program
 [has run in `make e2e`](limits.md#what-has-run-for-real).
 `migrate lint` notes newer versions, except the proposed ones. `migrate doctor` prints where to download this version of Helm."""
 

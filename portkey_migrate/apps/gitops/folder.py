@@ -15,7 +15,7 @@ from portkey_migrate.apps.gitops.repository import NO_CHECKOUT, Checkout
 from portkey_migrate.apps.platform.installed import InstalledRelease
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Fields, Task, value_at
+from portkey_migrate.core.model import Fields, Task, split_path, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.yaml_writer import document
@@ -139,3 +139,8 @@ def path_of(root: Object) -> str:
 def _in_repository(path: str) -> PurePosixPath:
     """A path from the top of the repository. No `..` leads out of that."""
     return PurePosixPath(normpath(f"/{path.lstrip('/')}"))
+
+
+def json_pointer(path: str) -> str:
+    """A field as JSON patches and `ignoreDifferences` name it."""
+    return "".join(f"/{part.replace('~', '~0').replace('/', '~1')}" for part in split_path(path))

@@ -47,6 +47,11 @@ def test_folder_has_the_apps_and_their_projects_and_names_the_rest():
     assert folder.notes == {"Application of K3s that Talos does not get, because the plan installs nothing with its values": ["cilium"]}
 
 
+def test_application_with_only_a_route_of_an_app_is_written_once_that_has_moved():
+    routes = application("routes", {"group": "networking.k8s.io", "kind": "Ingress", "namespace": "wiki", "name": "wiki"})
+    assert ["Application routes" in specs(folder_of(application("wiki"), routes, waiting=apps)) for apps in ((), {"wiki"})] == [True, False]
+
+
 def test_app_that_has_not_moved_is_left_out():
     assert specs(folder_of(application("wiki"), waiting={"wiki"})) == {}
 

@@ -6,17 +6,19 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.apps.gitops.folder import json_pointer
 from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTOMATED
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Fields, Ref, Task, split_path, value_at
+from portkey_migrate.core.model import Fields, Ref, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.platform.shared_deployers import resource_name
@@ -44,14 +46,12 @@ def obstacle_of_copy(application: Object, assignment: Assignment, tasks: Iterabl
     """Why Talos must not get an Application whose chart no task installs; "" if Talos gets its objects. `waiting`: the uncommitted apps."""
     deployed = {ObjectKey.parse(resource_name(resource)) for resource in in_git(application) if resource["kind"] != "Namespace"}
     own = [key for key in deployed if key in assignment.objects and assignment.deployers.source_of(key) == ObjectKey.of(application)]
-    if not deployed or not (own or deployed <= carried_settings(tasks)):
-        return "it deploys nothing on K3s"
+    is_copied = bool(deployed) and deployed <= carried_settings(tasks)
     if fates is not None:
-        return fates.obstacle_for_git(deployed, waiting)
-    of_apps = {
-        key for key in own if (apps := assignment.places[key].apps) and set(apps).isdisjoint(waiting) and key not in assignment.index.workloads
-    }
-    return "" if deployed <= carried_settings(tasks) | of_apps else "the plan installs nothing with its values"
+        return fates.obstacle_for_git(deployed, waiting) if own or is_copied else "it deploys nothing on K3s"
+    passive = (key for key in own if key.kind not in (*DEPLOYER_KINDS, "ApplicationSet") and key not in assignment.index.workloads)
+    of_apps = {key for key in passive if (apps := assignment.places[key].apps) and set(apps).isdisjoint(waiting)}
+    return "" if deployed and deployed <= carried_settings(tasks) | of_apps else "the plan installs nothing with its values"
 
 
 def ignoring_addresses(application: Object, fates: Fates | None) -> Fields:
@@ -60,9 +60,8 @@ def ignoring_addresses(application: Object, fates: Fates | None) -> Fields:
     for resource in in_git(application) if fates is not None else ():
         key = ObjectKey.parse(resource_name(resource))
         if fates is not None and (paths := fates.address_requests(key)):
-            pointers = ["/" + "/".join(part.replace("~", "~0").replace("/", "~1") for part in split_path(path)) for path in paths]
             place = {field: resource[field] for field in ("group", "kind", "name", "namespace") if resource.get(field)}
-            rules.append({**place, "jsonPointers": pointers})
+            rules.append({**place, "jsonPointers": [*map(json_pointer, paths)]})
     if not rules:
         return {}
     policy = value_at(application, "spec.syncPolicy") or {}

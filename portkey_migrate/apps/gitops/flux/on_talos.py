@@ -12,6 +12,7 @@ from typing import Any
 
 from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, applied_by, is_source, needs_of
+from portkey_migrate.apps.gitops.folder import json_pointer
 from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
@@ -31,20 +32,37 @@ PARENT_SUFFIX = "-talos"
 #: Kustomize applies it to each object of the patch's target, whatever kind and name it has itself (facts/flux#patches).
 DELETION = "{$patch: delete, apiVersion: v1, kind: Any, metadata: {name: any}}"
 _WITHOUT_DEPENDENCIES = {"target": {"kind": RELEASE}, "patch": '[{"op": "add", "path": "/spec/dependsOn", "value": []}]'}
+_REMOVED = "removed-by-migrate"
 #: Talos' folder lists each Kustomization itself. A ReplicationDestination would restore an old backup.
 _NEVER = (KUSTOMIZATION, "ReplicationDestination")
 
 
 def is_our_patch(patch: Object) -> bool:
-    return patch == _WITHOUT_DEPENDENCIES or "kind: Any," in patch["patch"]
+    return patch == _WITHOUT_DEPENDENCIES or "kind: Any," in patch["patch"] or _REMOVED in patch["patch"]
 
 
-def _removals(keys: Sequence[ObjectKey], fates: Fates) -> Iterator[Object]:
-    """One patch for each of these objects whose copy lacks a request for an address."""
+def _target(key: ObjectKey, among: Collection[ObjectKey], spec: Object) -> dict[str, str]:
+    """Patches see names and namespaces as Git has them, and Git can lack the namespace. So that is named only to tell two objects apart."""
+    name = key.name.removeprefix(spec.get("namePrefix", "")).removesuffix(spec.get("nameSuffix", ""))
+    is_ambiguous = any((other.kind, other.name) == (key.kind, key.name) for other in among if other != key)
+    return {"kind": group_and_kind(key.kind)[1], "name": name, **({"namespace": key.namespace} if is_ambiguous else {})}
+
+
+def _removals(keys: Sequence[ObjectKey], fates: Fates, spec: Object) -> Iterator[Object]:
+    """The patches for each of these objects whose copy lacks a request for an address.
+
+    Kustomize turns a null annotation of a merge patch into the text "null". A JSON patch fails if it removes what Git no longer has, so it
+    adds the annotation first.
+    """
     for key in keys:
-        if paths := fates.address_requests(key):
-            patch = unflatten({"apiVersion": "v1", "kind": "Any", "metadata.name": "any", **dict.fromkeys(paths)})
-            yield {"target": {"kind": group_and_kind(key.kind)[1], "name": key.name}, "patch": yaml_writer.value(patch)}
+        paths = fates.address_requests(key)
+        annotations = [path for path in paths if path.startswith("metadata.annotations.")]
+        if fields := [path for path in paths if path not in annotations]:
+            patch = unflatten({"apiVersion": "v1", "kind": "Any", "metadata.name": "any", **dict.fromkeys(fields)})
+            yield {"target": _target(key, keys, spec), "patch": yaml_writer.value(patch)}
+        if annotations:
+            pairs = (({"op": "add", "path": path, "value": _REMOVED}, {"op": "remove", "path": path}) for path in map(json_pointer, annotations))
+            yield {"target": _target(key, keys, spec), "patch": json.dumps([*chain.from_iterable(pairs)])}
 
 
 class Kustomizations:
@@ -214,24 +232,22 @@ class OnTalos:
 
     def _overrides(self) -> Iterator[Object]:
         """The patches that give releases of the platform the values that the plan has for Talos."""
-        releases = [key for key in self.kept if key.kind == RELEASE]
-        for key in (key for key in releases if self.among.overrides.get(key)):
-            namespace = {"namespace": key.namespace} if sum(other.name == key.name for other in releases) > 1 else {}
+        for key in (key for key in self.kept if self.among.overrides.get(key)):
             patch = {"apiVersion": "v1", "kind": "Any", "metadata": {"name": "any"}, "spec": {"values": self.among.overrides[key]}}
-            yield {"target": {"kind": RELEASE, "name": key.name, **namespace}, "patch": yaml_writer.value(patch)}
+            yield {"target": _target(key, self.kept, self.manifest["spec"]), "patch": yaml_writer.value(patch)}
 
     def _without_addresses(self) -> Iterator[Object]:
         """The patches that keep the requests for K3s' addresses out of the copied platform. Those for a HelmRelease are its post-renderer."""
         fates = self.among.fates
         if fates is None:
             return
-        yield from _removals(self.kept, fates)
+        yield from _removals(self.kept, fates, self.manifest["spec"])
         for key in (key for key in self.kept if key.kind == RELEASE):
-            if patches := list(_removals(fates.deployed_by(key), fates)):
+            if patches := list(_removals(fates.deployed_by(key), fates, {})):
                 renderer = {"kustomize": {"patches": patches}}
                 is_first = not value_at(fates.assignment.objects.get(key), "spec.postRenderers")
                 operation = {"op": "add", "path": "/spec/postRenderers" + ("" if is_first else "/-"), "value": [renderer] if is_first else renderer}
-                yield {"target": {"kind": RELEASE, "name": key.name}, "patch": json.dumps([operation])}
+                yield {"target": _target(key, self.kept, self.manifest["spec"]), "patch": json.dumps([operation])}
 
     def _labels(self, profiles: Mapping[str, str]) -> Iterator[Object]:
         """The patches that keep the owner's namespaces privileged. Flux removes a label of `kubectl` that Git lacks (facts/flux#drift)."""

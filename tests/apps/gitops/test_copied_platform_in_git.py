@@ -1,0 +1,210 @@
+"""The copied components in Talos' directory, for both engines. tests/servers/conformance/test_patches_for_flux.py applies the patches."""
+
+import json
+
+import pytest
+import yaml
+
+from portkey_migrate.apps.gitops.argocd.folder import build
+from portkey_migrate.apps.gitops.flux.folder import FluxFolder
+from portkey_migrate.apps.gitops.flux.on_talos import is_our_patch
+from portkey_migrate.apps.gitops.folder import FolderRequest
+from portkey_migrate.core.model import Task
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.kind_names import group_and_kind
+from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.core.model.tasks import COPY_PLATFORM
+from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.inspection.network.route_addresses import GATEWAY
+from portkey_migrate.inspection.platform.components import Terms
+from portkey_migrate.inspection.platform.fates import Fates
+from tests.apps.gitops import test_argocd_folder as argocd
+from tests.apps.gitops import test_flux_folder as flux
+from tests.support.flux_homes import flux_home, kustomization, release
+from tests.support.manifests import ingress, manifest, proposed, service, website, workload
+
+ADDRESS = "192.0.2.80"
+METALLB = "metallb.io/loadBalancerIPs"
+TRAEFIK = workload("Deployment/edge/edge", image="traefik:3")
+GATEWAY_WITH_ADDRESS = manifest(f"{GATEWAY}/edge/door", {"gatewayClassName": "traefik", "addresses": [{"value": ADDRESS}]})
+
+
+def asking(namespace="edge", name="edge", labels=None):
+    """A Service that asks for the address of K3s in two ways."""
+    spec = service(namespace, name, type="LoadBalancer", loadBalancerIP=ADDRESS)["spec"]
+    return manifest(f"Service/{namespace}/{name}", spec, labels=labels, annotations={METALLB: ADDRESS, "note": "stays"})
+
+
+def request_for(home, waiting=(), **terms):
+    assignment = proposed(home)
+    fates = Fates(assignment, Terms(**terms))
+    tasks = [Task(COPY_PLATFORM, COPY_PLATFORM, copies=tuple(map(str, fates.to_copy)))]
+    return FolderRequest(assignment, ClusterObjects.from_manifests(()), PlatformNames(), waiting=waiting, tasks=tasks, fates=fates)
+
+
+# ---- Argo CD ----
+
+
+def deploying(name, *objects, **spec):
+    """An Application with these objects."""
+    application = argocd.application(name)
+    application["spec"] |= spec
+    keys = map(ObjectKey.of, objects)
+    application["status"]["resources"] = [
+        dict(zip(("group", "kind", "namespace", "name"), (*group_and_kind(key.kind), key.namespace, key.name), strict=True)) for key in keys
+    ]
+    return [application, *objects]
+
+
+def argocd_folder(*of_k3s, **request):
+    home = [*website("wiki", "wiki"), manifest("AppProject/argocd/home", {"sourceRepos": [argocd.URL]}), argocd.application("wiki"), *of_k3s]
+    return build(request_for(home, **request))
+
+
+def test_application_of_a_copied_component_is_written_unchanged():
+    home = deploying("edge", TRAEFIK, service("edge", "edge"), manifest("ClusterRole//edge"))
+    folder = argocd_folder(*home)
+    written = argocd.specs(folder)["Application edge"]
+    assert (set(written), written["source"], folder.notes) == (set(home[0]["spec"]), home[0]["spec"]["source"], {})
+
+
+def test_application_with_only_routes_is_written():
+    folder = argocd_folder(TRAEFIK, service("edge", "edge"), *deploying("routes", ingress("edge", "dashboard", "edge")))
+    assert ("Application routes" in argocd.specs(folder), folder.notes) == (True, {})
+
+
+def test_application_with_the_route_of_an_app_waits_for_that_app():
+    home = deploying("routes", ingress("wiki", "second", "wiki"), TRAEFIK)
+    assert "Application routes" in argocd.specs(argocd_folder(*home))
+    assert "Application routes" not in argocd.specs(argocd_folder(*home, waiting={"wiki"}))
+
+
+@pytest.mark.parametrize(
+    ("home", "terms", "reason"),
+    [
+        (deploying("edge", TRAEFIK), {"left": ["traefik"]}, "the plan leaves traefik"),
+        (deploying("edge", workload("DaemonSet/edge/kured", image="ghcr.io/kubereboot/kured:1")), {}, "is not made for Talos"),
+        (deploying("edge", TRAEFIK), {"on_talos": ClusterObjects.from_manifests([TRAEFIK])}, "Talos has its own traefik"),
+        (deploying("edge", TRAEFIK, argocd.application("wiki")), {}, "it deploys Application wiki, which could start apps"),
+        (deploying("edge", TRAEFIK, manifest("ConfigMap/edge/deleted"))[:-1], {}, "it deploys ConfigMap deleted, which K3s lacks"),
+        (deploying("edge"), {}, "it deploys nothing on K3s"),
+    ],
+)
+def test_application_that_talos_does_not_get_is_named_with_the_reason(home, terms, reason):
+    folder = argocd_folder(*home, **terms)
+    assert "Application edge" not in argocd.specs(folder)
+    assert [names for note, names in folder.notes.items() if note.endswith(reason)] == [["edge"]], folder.notes
+
+
+def test_application_ignores_the_addresses_that_the_copies_lack_and_keeps_its_own_rules():
+    own = {"kind": "Secret", "jsonPointers": ["/data"]}
+    policy = {"automated": {"selfHeal": True}, "syncOptions": ["CreateNamespace=true"]}
+    home = deploying("edge", TRAEFIK, asking(), GATEWAY_WITH_ADDRESS, ignoreDifferences=[own], syncPolicy=policy)
+    written = argocd.specs(argocd_folder(*home))["Application edge"]
+    pointers = ["/metadata/annotations/metallb.io~1loadBalancerIPs", "/spec/loadBalancerIP"]
+    assert written["ignoreDifferences"] == [
+        own,
+        {"kind": "Service", "name": "edge", "namespace": "edge", "jsonPointers": pointers},
+        {"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": "door", "namespace": "edge", "jsonPointers": ["/spec/addresses"]},
+    ]
+    assert written["syncPolicy"] == {**policy, "syncOptions": ["CreateNamespace=true", "RespectIgnoreDifferences=true"]}
+
+
+@pytest.mark.parametrize("moves_at_once", [False, True])
+def test_external_ips_are_ignored_only_if_the_nodes_get_new_addresses(moves_at_once):
+    home = deploying("edge", TRAEFIK, service("edge", "edge", externalIPs=[ADDRESS]))
+    assert ("ignoreDifferences" in argocd.specs(argocd_folder(*home, moves_at_once=moves_at_once))["Application edge"]) != moves_at_once
+
+
+# ---- Flux ----
+
+OF_THE_SERVICE = [("Service", {"loadBalancerIP": None}), ("Service", {"op": "remove", "path": "/metadata/annotations/metallb.io~1loadBalancerIPs"})]
+
+
+def flux_folder(contents, others=(), spec=None, **request):
+    """`contents`: what the Kustomization `edge` has applied."""
+    home = [*flux_home(), kustomization("edge", "./platform/edge", contents, **(spec or {})), *contents, *others]
+    return FluxFolder(request_for(home, **request)).build()
+
+
+def traefik_release(namespace="edge", *, has_address=False, **spec):
+    """The HelmRelease `edge`, and its objects."""
+    helm_release, deployment = release("edge", "traefik:3", **spec)
+    labels = deployment["metadata"]["labels"]
+    helm_release["metadata"]["namespace"] = deployment["metadata"]["namespace"] = labels["helm.toolkit.fluxcd.io/namespace"] = namespace
+    return helm_release, [deployment, *([asking(namespace, labels=labels)] if has_address else [])]
+
+
+@pytest.mark.parametrize(
+    ("contents", "others"),
+    [
+        ([TRAEFIK, service("edge", "edge"), manifest("ClusterRole//edge")], []),
+        ([traefik_release()[0]], traefik_release()[1]),
+        ([ingress("edge", "dashboard", "edge")], [TRAEFIK, service("edge", "edge")]),
+    ],
+    ids=["manifests", "release", "routes"],
+)
+def test_kustomization_of_a_copied_component_is_written_without_patches(contents, others):
+    folder = flux_folder(contents, others)
+    assert not flux.specs(folder)["edge"].get("patches")
+    assert not [note for note, names in folder.notes.items() if "edge" in names]
+
+
+@pytest.mark.parametrize(
+    ("contents", "others", "terms", "note"),
+    [
+        ([TRAEFIK], [], {"left": ["traefik"]}, "Deployment that Git deploys only on K3s, because the plan leaves traefik"),
+        ([traefik_release()[0]], traefik_release()[1], {"left": ["edge"]}, "the plan leaves edge"),
+        ([traefik_release()[0]], traefik_release()[1], {"on_talos": ClusterObjects.from_manifests([TRAEFIK])}, "Talos has its own edge"),
+        ([traefik_release()[0]], [TRAEFIK], {}, "HelmRelease that Git deploys only on K3s, because it deploys nothing on K3s"),
+    ],
+)
+def test_what_flux_does_not_deploy_on_talos_is_named_with_the_reason(contents, others, terms, note):
+    folder = flux_folder(contents, others, **terms)
+    assert "edge" not in flux.specs(folder)
+    assert [names for found, names in folder.notes.items() if found.endswith(note)] == [["edge"]], folder.notes
+
+
+def test_network_plugin_of_k3s_stays_out_beside_the_copied_components():
+    folder = flux_folder([TRAEFIK])
+    assert flux.deleted(flux.specs(folder)["mixed"]) == [("HelmRelease", "cilium")]
+    assert all("because" in note for note in folder.notes), folder.notes
+
+
+def removed(patches):
+    """The kind of each patch's target, and the field that it removes."""
+    contents = [(patch["target"]["kind"], yaml.safe_load(patch["patch"])) for patch in patches]
+    return [(kind, content[-1] if isinstance(content, list) else content["spec"]) for kind, content in contents]
+
+
+def test_kustomization_removes_the_addresses_that_the_copies_lack():
+    patches = flux.specs(flux_folder([TRAEFIK, asking(), GATEWAY_WITH_ADDRESS]))["edge"]["patches"]
+    assert removed(patches) == [("Gateway", {"addresses": None}), *OF_THE_SERVICE]
+    assert all(map(is_our_patch, patches))
+
+
+@pytest.mark.parametrize(("own", "path"), [([], "/spec/postRenderers"), ([{"kustomize": {"images": []}}], "/spec/postRenderers/-")])
+def test_release_gets_a_post_renderer_after_its_own(own, path):
+    helm_release, objects = traefik_release(has_address=True, **({"postRenderers": own} if own else {}))
+    (patch,) = flux.specs(flux_folder([helm_release], objects))["edge"]["patches"]
+    (operation,) = json.loads(patch["patch"])
+    renderer = operation["value"] if own else operation["value"][0]
+    assert (operation["path"], removed(renderer["kustomize"]["patches"])) == (path, OF_THE_SERVICE)
+    assert is_our_patch(patch)
+
+
+def test_service_of_an_app_keeps_its_address_although_a_component_has_one_of_its_name():
+    of_app = [workload("Deployment/shop/edge", image="registry.example/shop:1"), asking("shop")]
+    patches = flux.specs(flux_folder([TRAEFIK, asking(), *of_app]))["edge"]["patches"]
+    assert [patch["target"] for patch in patches] == [{"kind": "Service", "name": "edge", "namespace": "edge"}] * 2
+
+
+def test_post_renderer_reaches_only_one_of_two_releases_of_a_name():
+    (first, of_first), (second, of_second) = traefik_release(has_address=True), traefik_release("inner")
+    patches = flux.specs(flux_folder([first, second], [*of_first, *of_second]))["edge"]["patches"]
+    assert [patch["target"] for patch in patches] == [{"kind": "HelmRelease", "name": "edge", "namespace": "edge"}]
+
+
+def test_patch_names_a_service_as_git_has_it():
+    patches = flux.specs(flux_folder([TRAEFIK, asking(name="home-edge")], spec={"namePrefix": "home-"}))["edge"]["patches"]
+    assert {patch["target"]["name"] for patch in patches} == {"edge"}

@@ -12,7 +12,7 @@ from portkey_migrate.apps.platform.installed import applied_documents
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import is_off
+from portkey_migrate.core.cluster.workloads import OWNERS, is_off
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import App, Host, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -157,7 +157,7 @@ def routes_are_served(context: Context) -> CheckResult:
     if not hosts:
         return ok("the app has no route", value=0, threshold=0, cluster="target")
     planned = chosen_name(inventory_of(context).platforms, "target", "ingress")
-    if not context.has_target or any(task.name == f"install-{planned}" for task in context.tasks_ahead):
+    if not context.has_target or any(_brings_controller(task, planned) for task in context.tasks_ahead):
         return _before_controller(context, planned, hosts)
     kinds = dict.fromkeys(host.served_by.partition("/")[0] for host in hosts if "/" in host.served_by)
     if unread := [kind for kind in kinds if readable(context, "target", kind) is None]:
@@ -167,6 +167,11 @@ def routes_are_served(context: Context) -> CheckResult:
     if missing:
         return block("; ".join(missing), dict.fromkeys(missing.values()), **values)
     return ok("Talos has the controllers and Gateways of the app's routes", **values)
+
+
+def _brings_controller(task: Task, planned: str) -> bool:
+    copies = map(ObjectKey.parse, task.copies if task.method == COPY_PLATFORM else ())
+    return task.name == f"install-{planned}" or any(key.kind == "IngressClass" or (key.kind in OWNERS and planned in key.name) for key in copies)
 
 
 def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) -> CheckResult:
@@ -226,7 +231,7 @@ def _mentioned_by(task: Task) -> str:
 def _brought_by_tasks(context: Context) -> Iterator[str]:
     """A release with the values of K3s creates the IngressClass that it has there, unless the task names another one."""
     tasks = list(context.plan.tasks.values())
-    yield from map(str, copied_by_the_plan(context))
+    yield from map(str, copied_by_the_plan(context) - {_CLASS_OF_CILIUM})  # only its values make Cilium serve that class
     for document in applied_documents(tasks, context.plan.home):
         if document.get("kind") == "Gateway":
             yield f"{GATEWAY}/{value_at(document, 'metadata.namespace')}/{value_at(document, 'metadata.name')}"

@@ -117,7 +117,7 @@ def test_copy_without_external_ips_has_no_policy_for_them():
 def test_dns_server_stops_last_and_starts_first(planned):
     context = planned(*ingress_at(MACHINE), *resolver(MACHINE), custom_dns("home.server", f"home.example:53 {{ forward . {MACHINE} }}"))
     stops = ("app/notes transferred", "app/resolver transferred")
-    assert_order(context.plan, *stops, "task/copy-platform-settings", "app/resolver protected", "app/notes protected", "task/names-lead-to-talos")
+    assert_order(context.plan, *stops, "task/copy-platform", "app/resolver protected", "app/notes protected", "task/names-lead-to-talos")
     assert names_outlast_k3s(context).verdict == "ok"
 
 

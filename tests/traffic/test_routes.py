@@ -194,6 +194,14 @@ def test_only_a_preflight_of_the_whole_plan_counts_on_a_controller_that_a_task_i
     assert check.run(context).verdict == "ok"
 
 
+@pytest.mark.parametrize(("copy", "verdict"), [("Deployment/kube-system/traefik", "ok"), ("Deployment/certs/cert-manager", "block")])
+def test_preflight_of_the_whole_plan_counts_on_a_controller_that_the_copy_of_the_platform_has(copy, verdict):
+    clusters = TwoClusters([*WIKI, *controller("traefik", "192.0.2.10"), with_paths(("/", "wiki"), ingressClassName="traefik")], [])
+    context = clusters.context(clusters.inventory())
+    context.tasks_ahead = [Task("copy-platform", "copy-platform", copies=(copy,))]
+    assert check_by_id("routes-are-served").run(context).verdict == verdict
+
+
 def test_gateway_is_named_before_talos_exists():
     clusters = clusters_with(gateway_route(), gateway(listener("HTTP", 80)), with_paths(("/", "wiki"), ingressClassName="traefik"))
     del clusters.systems["target"]

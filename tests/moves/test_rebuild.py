@@ -4,6 +4,7 @@ import re
 import shlex
 import subprocess
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 import yaml
@@ -15,14 +16,14 @@ from portkey_migrate.commands.session.git import write_rebuild
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.tasks import Commands
+from portkey_migrate.core.model.tasks import COPY_PLATFORM, Commands
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.moves.rebuild.page import rebuild_of
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from tests.support.flux_homes import kustomization
-from tests.support.manifests import manifest, of_kustomization, of_release, plan, workload
+from tests.support.manifests import manifest, of_kustomization, of_release, plan, service, workload
 
 pytestmark = pytest.mark.world("subprocess")
 CANARY = "canary-7d1"
@@ -33,11 +34,12 @@ APPLY = "kubectl --context {target} apply --filename={plan}/own.yaml"
 
 @pytest.fixture
 def rebuild(tmp_path):
-    def make(*commands, objects=(), values=None, engine="none", unread=None):
+    def make(*commands, objects=(), values=None, engine="none", unread=None, is_copied=False):
         """`values`: those that each release has on Talos."""
         run = tuple(tuple(shlex.split(command)) for command in commands)
         releases = {found.key: release_of(found, ChartValues(values or {}, "", "1.2.0"), str(tmp_path)) for found in helm.installations(run)}
         cluster, tasks = ClusterObjects.from_manifests(objects, unread), [Task("platform", "run", commands=Commands(run))]
+        tasks += [Task(COPY_PLATFORM, COPY_PLATFORM)] if is_copied else []
         return rebuild_of(cluster, GITOPS_ENGINES[engine]("target"), None, replace(plan({}), home=str(tmp_path)), tasks, releases)
 
     return make
@@ -225,3 +227,71 @@ def test_saved_service_loses_its_cluster_ip_unless_it_is_headless(rebuild, tmp_p
     run_block(found, "Today", tmp_path, 'kubectl() { for last; do :; done; printf "%s\\n" "$last"; }')
     patch = yaml.safe_load((tmp_path / "saved/last/service.a.b.yaml").read_text())
     assert (patch.get("spec", {}), patch["metadata"]["uid"]) == (dict.fromkeys(cleared), None)
+
+
+# ---- a copied platform ----
+
+
+def copied_platform():
+    """Traefik from Helm and cert-manager from kubectl."""
+    of_helm = {"annotations": COPIED["annotations"] | of_release("edge", "edge")["annotations"]}
+    return [
+        workload("Deployment/edge/edge", image="traefik:3", env=[CANARY], secrets=["login"], **of_helm),
+        manifest("Service/edge/edge", service("edge", "edge", clusterIP="10.45.0.9")["spec"], **of_helm),
+        manifest("Secret/edge/login", data={"password": CANARY}, **of_helm),
+        manifest("Secret/edge/sh.helm.release.v1.edge.v1", type="helm.sh/release.v1", labels={"owner": "helm", "name": "edge"}, **COPIED),
+        workload("Deployment/certs/cert-manager", image="quay.io/jetstack/cert-manager-controller:v1.19.1", **COPIED),
+        manifest("CustomResourceDefinition//clusterissuers.cert-manager.io", **COPIED),
+        manifest("ClusterIssuer.cert-manager.io//acme", **COPIED),
+        manifest("ValidatingWebhookConfiguration//cert-manager-webhook", **COPIED),
+    ]
+
+
+def listed_in(found):
+    """The names in each list of the page, by its file."""
+    lists = {path: yaml.safe_load_all(text) for path, text in found.files.items() if path.startswith("platform/")}
+    return {Path(path).stem: [f"{one['kind']} {one['metadata']['name']}" for one in objects] for path, objects in lists.items()}
+
+
+def test_copied_components_are_saved_and_none_is_left_to_the_owner(rebuild):
+    found = rebuild(objects=copied_platform(), is_copied=True)
+    assert (found.needs.components, found.needs.installations) == (["Deployment certs/cert-manager", "Deployment edge/edge"], [])
+    assert listed_in(found) == {
+        "crds-of-kubectl": ["CustomResourceDefinition clusterissuers.cert-manager.io"],
+        "objects-of-helm": ["Deployment edge", "Secret login"],
+        "objects-of-kubectl": ["ClusterIssuer acme", "Deployment cert-manager", "Secret sh.helm.release.v1.edge.v1"],
+        "services-of-helm": ["Service edge"],
+        "webhooks-of-kubectl": ["ValidatingWebhookConfiguration cert-manager-webhook"],
+    }
+    assert CANARY not in str(found)
+
+
+def test_crds_are_restored_first_and_webhooks_last_with_the_field_manager_of_their_deployer(rebuild, tmp_path):
+    found = rebuild(objects=copied_platform(), is_copied=True)
+    calls = [*run_block(found, "The CRDs", tmp_path), *run_block(found, "The components", tmp_path)]
+    assert "wait --for=condition=Established" in calls.pop(1)
+    restored = [re.search(r"--field-manager (\w+) .*saved/platform/(\w+)-of-\1.yaml", call)[2] for call in calls]
+    assert restored == ["crds", "objects", "objects", "services", "webhooks"]
+
+
+def test_each_list_is_saved_privately_and_a_service_without_its_cluster_ip(rebuild, tmp_path):
+    found = rebuild(objects=copied_platform(), is_copied=True)
+    run_block(found, "Today", tmp_path, 'kubectl() { printf "%s\\n" "$*"; }')
+    saved = {file.stem: file for file in tmp_path.glob("saved/platform/*")}
+    assert (saved.keys(), {file.stat().st_mode & 0o777 for file in saved.values()}) == (listed_in(found).keys(), {0o600})
+    assert [name for name, file in saved.items() if "clusterIP: null" in file.read_text()] == ["services-of-helm"]
+
+
+def test_component_that_talos_has_from_elsewhere_is_left_to_the_owner(rebuild):
+    own = workload("Deployment/vault/external-secrets", image="ghcr.io/external-secrets/external-secrets:v1", **of_release("vault", "vault"))
+    needs = rebuild(objects=[*copied_platform(), own], is_copied=True).needs
+    assert (needs.installations, "Deployment vault/external-secrets" in needs.components) == (["release vault/vault"], False)
+
+
+def test_of_the_components_in_git_only_its_engine_is_saved(rebuild):
+    engine = workload("Deployment/flux-system/kustomize-controller", image="ghcr.io/fluxcd/kustomize-controller:v1.7.0", **COPIED)
+    in_git = [engine, workload("Deployment/edge/edge", image="traefik:3", **COPIED)]
+    platform = kustomization("platform", "./platform", in_git)
+    objects = [kustomization("talos-root", "./clusters/talos", [platform]), platform, *in_git]
+    needs = rebuild(objects=objects, engine="flux", is_copied=True).needs
+    assert (needs.components, needs.installations) == (["Deployment flux-system/kustomize-controller"], [])

@@ -26,6 +26,8 @@ def differences(rendered, stored):
         (deployment(resources={"limits": {"cpu": "1000m", "memory": 1024}}), deployment(resources={"limits": {"cpu": "1", "memory": "1Ki"}})),
         (deployment(env=[{"name": "A", "value": ""}], args=None, ports=[]), deployment(env=[{"name": "A"}, {"name": "STAKATER_X", "value": "1"}])),
         (deployment(unknownField=True), deployment()),
+        (deployment(image="docker.io/rancher/mirrored-library-traefik:3.7"), deployment(image="rancher/mirrored-library-traefik:3.7")),
+        (deployment(image="traefik:3.7"), deployment(image="docker.io/library/traefik:3.7")),
         (manifest("Certificate/a/b", {"duration": "90m"}), manifest("Certificate/a/b", {"duration": "1h30m0s"})),
         (manifest("ClusterRole//a", aggregationRule={"a": 1}), manifest("ClusterRole//a", aggregationRule={"a": 1}, rules=[{"verbs": ["get"]}])),
     ],
@@ -37,6 +39,8 @@ def test_what_a_cluster_adds_or_rewrites_is_no_difference(rendered, stored):
 @pytest.mark.parametrize(
     ("rendered", "stored", "name"),
     [
+        (deployment(image="docker.io/traefik:3.7"), deployment(image="ghcr.io/traefik:3.7"), "containers[main].image"),
+        (deployment(image="docker.io/traefik:3.7"), deployment(image="traefik:3.6"), "containers[main].image"),
         (deployment(args=["--port=1"]), deployment(args=["--token=hunter2", "--port=1"]), "containers[main].args[--token]"),
         (deployment(args=["--password", "a"]), deployment(args=["--password", "hunter2"]), "containers[main].args[--password]"),
         (deployment(args=["-phunter1"]), deployment(args=["-phunter2"]), "containers[main].args[0]"),

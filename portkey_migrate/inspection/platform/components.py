@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from itertools import chain
 from typing import NamedTuple
 
 from portkey_migrate.core.cluster.names import MADE_BY
@@ -65,8 +66,10 @@ def components_of(assignment: Assignment, terms: Terms) -> list[Component]:
         installation, product = installation_of(key), products[key]
         if installation in with_alertmanager and (product is None or product.name in _MONITORING):
             return _MONITORING[0]
-        is_named = isinstance(installation, tuple) and installation != key and installation not in of_apps
-        name = installation[-1] if isinstance(installation, tuple) and is_named else product.name if product else key.name
+        if isinstance(installation, tuple) and installation != key and installation not in of_apps:
+            name = installation[-1]
+        else:
+            name = product.name if product else key.name
         return re.sub("[^a-z0-9]+", "-", name)[:_LONGEST_NAME].strip("-")
 
     found = []
@@ -78,6 +81,12 @@ def components_of(assignment: Assignment, terms: Terms) -> list[Component]:
         way = _way_of(component, assignment, terms)
         found.append(component._replace(way=way, needs_decision=needs_decision and way not in (Way.OWN, Way.ABSENT)))
     return found
+
+
+def product_names(components: Iterable[Component], way: Way) -> set[str]:
+    """The known products of the components that go one way."""
+    products = chain.from_iterable(component.products for component in components if component.way is way)
+    return {product.name for product in products}
 
 
 def _precedence(product: Product) -> tuple[bool, int]:
@@ -139,7 +148,7 @@ def _installs_component(task: Task, component: Component, assignment: Assignment
     releases = {helm.release_in(ObjectMeta(assignment.objects[key]).annotations) for key in component.workloads}
     if any(installation.key in releases for installation in helm.installations(task.commands.run)):
         return True
-    words = [word for product in component.products[:1] for word in product.words]
+    words = component.products[0].words if component.products else []
     return any(installs(task, word) for word in (component.name, *words))
 
 

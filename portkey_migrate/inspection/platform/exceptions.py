@@ -6,6 +6,7 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cached_property
+from itertools import chain
 
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -17,7 +18,7 @@ from portkey_migrate.inspection.assignment.references import subjects_of
 from portkey_migrate.inspection.network.network_policies import peers
 from portkey_migrate.inspection.network.route_addresses import GATEWAY, GATEWAY_CLASS
 from portkey_migrate.inspection.network.routes import GATEWAY_API, ROUTE_KINDS
-from portkey_migrate.inspection.platform.components import Component, Terms, Way, installs
+from portkey_migrate.inspection.platform.components import Component, Terms, Way, installs, product_names
 from portkey_migrate.inspection.platform.origins import Origins
 from portkey_migrate.inspection.storage import longhorn_settings
 
@@ -115,14 +116,14 @@ class Exceptions:
         return any(products or self._has_credentials(key, *component.workloads) for component in carried)
 
     def _has_credentials(self, *keys: ObjectKey) -> bool:
-        secrets = {other for key in keys for other in self._assignment.companions_of(key) if other.kind == "Secret"}
-        return any(not _NO_CREDENTIALS.search(secret.name) for secret in secrets)
+        companions = chain.from_iterable(map(self._assignment.companions_of, keys))
+        return any(key.kind == "Secret" and not _NO_CREDENTIALS.search(key.name) for key in companions)
 
     def _acts_outside(self, key: ObjectKey) -> bool:
         group, kind = group_and_kind(key.kind)
         if key.kind in ("Ingress", "IngressClass", GATEWAY, GATEWAY_CLASS):
             controller = self._controller_of(key)
-            is_left = any(product.name in controller for one in self._components if one.way is Way.LEFT for product in one.products)
+            is_left = any(name in controller for name in product_names(self._components, Way.LEFT))
             return bool(_PUBLISHES_ELSEWHERE.search(controller) and key.kind in ("Ingress", GATEWAY)) or (is_left and key.kind != "Ingress")
         if is_kubernetes_group(group) or group == GATEWAY_API:
             return False
@@ -136,8 +137,10 @@ class Exceptions:
     def _arrives(self, product: Product) -> bool:
         """Whether Talos has a product, or gets it."""
         arriving = (component for component in self._components if component.way in (Way.COPIED, Way.OWN))
-        is_installed = any(installs(task, word) for task in self._terms.tasks for word in product.words)
-        return is_installed or any(product in component.products for component in arriving)
+        return any(product in component.products for component in arriving) or any(map(self._is_installed, product.words))
+
+    def _is_installed(self, product: str) -> bool:
+        return any(installs(task, product) for task in self._terms.tasks)
 
     def _controllers_of(self, key: ObjectKey) -> list[Component]:
         """The components that are known to serve a custom resource, or whose roles name its API group."""
@@ -156,7 +159,7 @@ class Exceptions:
         return bool(beside) and self._arriving.isdisjoint(beside)
 
     def _services_behind(self, key: ObjectKey) -> list[ObjectKey]:
-        """Those that the API server calls for a webhook or an APIService."""
+        """The Services that the API server calls for a webhook or an APIService."""
         manifest = self._assignment.objects[key]
         references = [value_at(webhook, "clientConfig.service") for webhook in manifest.get("webhooks") or ()]
         references += [value_at(manifest, "spec.service")] if key.kind == "APIService" else []
@@ -206,7 +209,7 @@ class Exceptions:
     @cached_property
     def _workloads(self) -> list[ObjectKey]:
         installed = (self._assignment.apps[name].workloads for name in self._terms.installed_apps if name in self._assignment.apps)
-        return [key for workloads in (*(component.workloads for component in self._components), *installed) for key in workloads]
+        return list(chain(*(component.workloads for component in self._components), *installed))
 
     @cached_property
     def _users(self) -> Mapping[ObjectKey, set[ObjectKey]]:

@@ -5,15 +5,16 @@ Collecting the objects of each component would miss some: kubectl keeps no list,
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import chain
 from typing import Literal, NamedTuple
 
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
-from portkey_migrate.core.model.known_products import PRODUCTS, products_of_kind
+from portkey_migrate.core.model.known_products import PRODUCTS, Product, products_of_kind
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS
 from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, is_common_namespace, short_kind
@@ -59,8 +60,10 @@ class Fates:
         self.terms = terms
         self.components = components_of(assignment, terms)
         self.origins = Origins(assignment, terms.tasks)
-        self._named = {ObjectKey.parse(name) for task in terms.tasks for name in task.copies}
-        self._component_of = {key: component for component in self.components for key in component.workloads}
+        self._named = named_in_copies(terms.tasks)
+        self._component_of: dict[ObjectKey, Component] = {}
+        for component in self.components:
+            self._component_of |= dict.fromkeys(component.workloads, component)
         self._settled = {key: fate for key in assignment.objects if (fate := self._settle(key)) is not None}
         #: What is copied unless an exception applies.
         self.candidates = {key for key in assignment.objects if key not in self._settled and key.kind != "Namespace"}
@@ -86,7 +89,7 @@ class Fates:
 
     @cached_property
     def later_revisions(self) -> set[ObjectKey]:
-        """Those of the Helm releases that Talos gets only in part. Helm would create the rest, such as a second Alertmanager."""
+        """The revisions of the Helm releases that Talos gets only in part. Helm would create the rest, such as a second Alertmanager."""
         in_part = {release for release, keys in self._by_release.items() if any(map(self._comes_later_or_never, keys))}
         return {key for key in self._copied & self.candidates if is_helm_revision(self.assignment.objects[key]) and self._release_of(key) in in_part}
 
@@ -124,10 +127,12 @@ class Fates:
     # ---- what is not copied, whatever its content ----
 
     def _settle(self, key: ObjectKey) -> Fate | None:
-        """The first answer counts."""
+        """The fate of an object that is no candidate for the copy. The first question with an answer decides."""
         if key in self.assignment.index.made_by_migrate or key.name == cluster_role.NAME:
             return Fate("stays", "they belong to this migration")
-        questions = (self._by_the_plan, self._by_its_maker, self._by_its_kind, self._by_its_place) if key.kind != "Namespace" else ()
+        if key.kind == "Namespace":
+            return None
+        questions = (self._by_the_plan, self._by_its_maker, self._by_its_kind, self._by_its_place)
         return next(filter(None, (question(key) for question in questions)), None)
 
     def _by_the_plan(self, key: ObjectKey) -> Fate | None:
@@ -152,12 +157,16 @@ class Fates:
     def _by_its_kind(self, key: ObjectKey) -> Fate | None:
         if key.kind in (*_PARENTS, "AppProject") or group_and_kind(key.kind)[0] == "source.toolkit.fluxcd.io":
             return Fate("replaced", "Talos' own directory in Git has them, unless `migrate git` names a reason")
+        if self._is_revision_of_nothing(key):
+            return Fate("stays", "their Helm release has no objects")
         if self.assignment.places[key].assignment == "unassigned" and self.assignment.is_essential(key):
             return Fate("", "they are in no app")
         return Fate("stays", "they have run already", suits_git=key.kind != "ReplicationDestination") if key.kind in _RUNS_ONCE else None
 
     def _by_its_place(self, key: ObjectKey) -> Fate | None:
         """The chart of Rook renders a StorageClass only with its pool, which Talos does not get."""
+        if key == CUSTOM_DNS:  # the CoreDNS of K3s mounts it, but it is the owner's
+            return None
         is_of_ceph = str(self.assignment.objects[key].get("provisioner")).endswith("csi.ceph.com")
         if self.origins.comes_with_a_chart(key) and not is_of_ceph:
             return Fate("replaced", "a task installs their chart", suits_git=False)
@@ -179,6 +188,10 @@ class Fates:
         has_copies = any(other.namespace == key.name for other in (*self._copied, *self._named))
         return _COPIED if has_copies else self._settled.get(key, Fate("stays", "nothing in them is copied"))
 
+    def _is_revision_of_nothing(self, key: ObjectKey) -> bool:
+        objects = self.assignment.objects
+        return is_helm_revision(objects[key]) and all(is_helm_revision(objects[other]) for other in self.deployed_by(self._release_of(key)))
+
     def _is_beside_platform(self, key: ObjectKey) -> bool:
         if self.assignment.places[key].assignment != "unassigned":
             return True
@@ -186,23 +199,29 @@ class Fates:
 
     def _uncopied_component_of(self, key: ObjectKey) -> Component | None:
         """The component that Talos has in another way, or not at all, and of which an object is a part."""
-        uncopied = [component for component in self.components if component.way is not Way.COPIED]
-        if key.kind in (DEFINITION, "StorageClass"):
-            products = products_of_kind(key.name) if key.kind == DEFINITION else []
-            products += [product for product in PRODUCTS.values() if key.kind == "StorageClass" and key.name in product.storage_classes.split()]
-            having = [component for component in self.components if any(product in component.products for product in products)]
-            if key.kind == "StorageClass" or having or products:
-                # The CRDs of a component that stays let the objects of apps and of other components arrive.
-                is_needed = key.kind == DEFINITION and not any(product.resources_act_outside or product.by_chart for product in products)
-                replaced = [component for component in having if component.way is Way.OWN or not is_needed]
-                return replaced[0] if replaced and all(component in uncopied for component in having) else None
+        if key.kind == "StorageClass":
+            return self._uncopied_component_with([product for product in PRODUCTS.values() if key.name in product.storage_classes.split()])
+        if key.kind == DEFINITION and (products := products_of_kind(key.name)):
+            # The CRDs of a component that stays let the objects of apps and of other components arrive.
+            is_needed = not any(product.resources_act_outside or product.by_chart for product in products)
+            return self._uncopied_component_with(products, only_of_talos=is_needed)
         if key in self._parts_of_copies:
             return None
-        of_chart = [self._component_of.get(workload) for workload in self.origins.workloads_of_its_chart(self._as_part_of_its_release(key))]
-        if of_chart and all(component in uncopied for component in of_chart):
-            is_setting = of_chart[0] is not None and of_chart[0].way is Way.OWN and _is_setting_in_any_chart(key)
-            return None if is_setting else of_chart[0]
-        return self._uncopied_parts.get(key) if not of_chart or self._release_of(key) is None else None
+        workloads = self.origins.workloads_of_its_chart(self._as_part_of_its_release(key))
+        if workloads and all(map(self._is_of_an_uncopied_component, workloads)):
+            component = self._component_of[workloads[0]]
+            return None if component.way is Way.OWN and _is_setting_in_any_chart(key) else component
+        return None if workloads and self._release_of(key) else self._uncopied_parts.get(key)
+
+    def _uncopied_component_with(self, products: Sequence[Product], *, only_of_talos: bool = False) -> Component | None:
+        """A component with one of these products, unless a component with one of them is copied."""
+        having = [component for component in self.components if any(product in component.products for product in products)]
+        if any(component.way is Way.COPIED for component in having):
+            return None
+        return next((component for component in having if component.way is Way.OWN or not only_of_talos), None)
+
+    def _is_of_an_uncopied_component(self, workload: ObjectKey) -> bool:
+        return workload in self._component_of and self._component_of[workload].way is not Way.COPIED
 
     def _as_part_of_its_release(self, key: ObjectKey) -> ObjectKey:
         """K3s has the CRDs of Traefik in a release of their own, whose revisions are useless without these."""
@@ -242,7 +261,7 @@ class Fates:
         return [key for key in self.assignment.companions_of(secret) if short_kind(key) in _MAKERS]
 
     def _originals_of_mirrors(self) -> set[ObjectKey]:
-        """They come before any mirror. What makes the Secret of an app comes with that app."""
+        """The Secrets that others mirror come before any mirror. What makes the Secret of an app comes with that app."""
         objects = self.assignment.objects
         originals = {original_of(objects[key]) for key in self.assignment.index.of_kind("Secret")}
         present = {key for key in originals if key is not None and key in objects}
@@ -317,6 +336,11 @@ class Fates:
         return found
 
 
+def named_in_copies(tasks: Iterable[Task]) -> set[ObjectKey]:
+    """The objects that these tasks have in `copies`."""
+    return set(map(ObjectKey.parse, chain.from_iterable(task.copies for task in tasks)))
+
+
 def _of_component(component: Component) -> Fate:
     fates = {
         Way.OWN: Fate("replaced", f"Talos has its own {component.name}"),
@@ -335,5 +359,5 @@ def _is_setting_in_any_chart(key: ObjectKey) -> bool:
 
 def _is_mounted_by_name(claim: ObjectKey, workload: ObjectKey, assignment: Assignment) -> bool:
     """A StatefulSet makes the PVCs of its templates itself."""
-    volumes = (volume for pods in assignment.pods_of(workload) for volume in pods.spec.get("volumes") or ())
+    volumes = chain.from_iterable(pods.spec.get("volumes") or () for pods in assignment.pods_of(workload))
     return any(value_at(volume, "persistentVolumeClaim.claimName") == claim.name for volume in volumes)

@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 from functools import cached_property
+from itertools import chain
 
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Task, value_at
@@ -69,7 +70,8 @@ class Origins:
     def __init__(self, assignment: Assignment, tasks: Sequence[Task]) -> None:
         self._assignment = assignment
         self._objects = assignment.objects
-        self._installed = {found.origin for task in tasks for found in helm.installations(task.commands.run) if found.origin}
+        installations = chain.from_iterable(helm.installations(task.commands.run) for task in tasks)
+        self._installed = {found.origin for found in installations if found.origin}
 
     def is_of_the_cluster(self, key: ObjectKey) -> bool:
         """Whether K3s or Kubernetes has brought an object, so that Talos has its own or needs none."""
@@ -117,7 +119,7 @@ class Origins:
         return any(self._assignment.platform.get(workload) in ("longhorn", "rook") for workload in self.workloads_of_its_chart(key))
 
     def workloads_of_its_chart(self, key: ObjectKey) -> Sequence[ObjectKey]:
-        """Those of its Helm release, or of the chart that Argo CD or `helm template` has rendered."""
+        """The workloads of an object's Helm release, or of the chart that Argo CD or `helm template` has rendered with it."""
         deployers, chart = self._assignment.deployers, _chart_of(self._objects[key])
         if release := deployers.release_of(key):
             return self._workloads_by_deployer.get(release, ())
@@ -208,12 +210,12 @@ class Origins:
 
 
 def _serves_all(key: ObjectKey) -> bool:
-    """Such as a ClusterIssuer or a ClusterSecretStore."""
+    """Whether an object is a custom resource without a namespace, such as a ClusterIssuer or a ClusterSecretStore."""
     return not key.namespace and not is_kubernetes_group(group_and_kind(key.kind)[0])
 
 
 def _chart_of(manifest: Object) -> str | None:
-    """By its labels in their present or their older form."""
+    """The chart that has rendered an object, by its labels in their present or their older form."""
     labels = ObjectMeta(manifest).labels
     return labels.get("helm.sh/chart") or (labels.get("chart") if labels.get("heritage") == "Helm" else None)
 
@@ -223,6 +225,6 @@ def _share_a_name(first: Object, second: Object) -> bool:
 
 
 def _time_between(first: Object, second: Object) -> timedelta:
-    """Between the creations of two objects."""
+    """The time between the creations of two objects."""
     one, other = (manifest["metadata"].get("creationTimestamp") for manifest in (first, second))
     return abs(datetime.fromisoformat(one) - datetime.fromisoformat(other)) if one and other else timedelta()

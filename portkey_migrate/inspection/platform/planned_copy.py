@@ -15,7 +15,7 @@ from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.platform.components import Terms
-from portkey_migrate.inspection.platform.fates import Fates
+from portkey_migrate.inspection.platform.fates import Fates, named_in_copies
 
 
 def has_copy_task(tasks: Iterable[Task]) -> bool:
@@ -36,7 +36,7 @@ def terms_of(plan: Plan, on_talos: ClusterObjects) -> Terms:
 
 
 def read_fates(context: Context) -> Fates:
-    """They are kept until the context is refreshed."""
+    """The fates under the plan of a context. They are kept until the context is refreshed."""
 
     def read() -> Fates:
         lists = (readable(context, "target", kind) or () for kind in (*OWNERS, "StorageClass") if context.has_target)
@@ -56,4 +56,4 @@ def _names(context: Context) -> tuple[str, ...]:
 
 def copied_by_the_plan(context: Context) -> set[ObjectKey]:
     """The objects that any task of the plan copies."""
-    return {ObjectKey.parse(name) for task in with_copies(context.plan.tasks.values(), context) for name in task.copies}
+    return named_in_copies(with_copies(context.plan.tasks.values(), context))

@@ -26,6 +26,7 @@ from portkey_migrate.inspection.assignment.objects import CLAIM
 from portkey_migrate.inspection.network.routes import ANY_HOST
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS
 from portkey_migrate.inspection.nodes.placement import quantity
+from portkey_migrate.inspection.platform.components import Component
 from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.machines.talos.disks import disk_for, image_bytes
 from portkey_migrate.planning.files import relocations
@@ -128,9 +129,14 @@ def _names_on_talos(home: Home) -> dict[str, str]:
 
 def _components(home: Home) -> list[str]:
     undecided = (component for component in copied.components(home) if component.needs_decision)
-    lines = [f"  {entry(one.name, decide(['carry', 'leave']), listed([key.name for key in one.workloads]))}" for one in undecided]
+    lines = [f"  {entry(one.name, decide(_choices(one)), listed([key.name for key in one.workloads]))}" for one in undecided]
     lines += [f"  {entry(name, 'leave', reason)}" for name, reason in copied.left_by_init(home, copied.fates(home).terms).items()]
     return ["", "components: # one that you carry runs on both clusters until K3s ends, also if it acts outside them", *lines] if lines else []
+
+
+def _choices(component: Component) -> list[str]:
+    """The usual one comes first. The copy of Flux runs without its operator, whose FluxInstance would deploy the directory of K3s."""
+    return ["leave", "carry"] if PRODUCTS["flux-operator"] in component.products else ["carry", "leave"]
 
 
 def _not_copied(home: Home) -> list[str]:

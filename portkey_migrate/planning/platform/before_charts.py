@@ -62,8 +62,10 @@ def named_objects(home: Home) -> list[ObjectKey]:
     fates = copied.fates(home)
     index = home.assignment.index
     releases = charts.releases(home)
-    named = {key for release in releases if release.origin or release.files for key in _named_in(release, home)}
-    named.update(*(backup_secrets(release, home) for release in releases if release.component.name == LONGHORN))
+    named: set[ObjectKey] = set()
+    for release in releases:
+        named.update(_named_in(release, home) if release.origin or release.files else ())
+        named.update(backup_secrets(release, home) if release.component.name == LONGHORN else ())
     of_rook = set(filter(fates.exceptions.is_served_by_rook, index.of_kind("StorageClass")))
     named.update(key for key in index.of_kind("Secret") if key in index.owners and fates.origins.comes_with_a_chart(index.owners[key]))
     named = {key for key in named if key.name != "kube-root-ca.crt" and index.owners.get(key) not in index.workloads}
@@ -74,7 +76,7 @@ def named_objects(home: Home) -> list[ObjectKey]:
 def _named_in(release: Release, home: Home) -> Iterator[ObjectKey]:
     """Each chart has its own fields for them. One word, such as `loki`, is no reference to the Secret loki/loki of an app."""
     texts = " ".join(texts_in(release.values))
-    words = {word for text in texts_in(release.values) for word in re.split("[/=]", text)}
+    words = set(re.split("[/=]", "/".join(texts_in(release.values))))
     for key in home.assignment.index.of_kind(*_NAMED_BY_VALUES):
         is_elsewhere = key.namespace in words and (key.name != key.namespace or f"{key.name}/{key.name}" in texts)
         if key.name in words and (key.namespace in ("", release.namespace) or is_elsewhere):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain
 from typing import Any
 
 from portkey_migrate.core.model import Task, value_at
@@ -39,8 +40,9 @@ def wanted(home: Home) -> list[Product]:
 def releases(home: Home) -> list[Release]:
     """What the plan installs, in order. One chart can bring several products."""
     found: dict[tuple[str, str], Release] = {}
-    for release in (release for product in wanted(home) for release in releases_of(product, home)):
-        found.setdefault((release.namespace, release.name), release)
+    for product in wanted(home):
+        for release in releases_of(product, home):
+            found.setdefault((release.namespace, release.name), release)
     return [*found.values(), *rook.for_talos(home).releases]
 
 
@@ -53,7 +55,7 @@ def privileged_namespaces(home: Home) -> list[str]:
 
 
 def planned_tasks(home: Home) -> list[Task]:
-    """The tasks that install them, as a plan will have them. An open decision is left out of the overrides."""
+    """The tasks that install the charts, as a plan will have them. An open decision is left out of the overrides."""
     planned = []
     for release in releases(home):
         overrides = {path: override.value for path, override in overrides_of(release, home).items() if not isinstance(override.value, dict)}
@@ -95,7 +97,9 @@ def _helm(release: Release) -> list[str]:
     else:
         chart = [release.chart, "--repo", release.repository, "--version", release.published_version]
     layers = [*(f"{{repo}}/{file}" for file in release.files), *([f"k3s:{release.origin}"] if release.origin else [])]
-    options = ["--namespace", release.namespace, "--create-namespace", *(word for layer in layers for word in ("--values", layer))]
+    options = ["--namespace", release.namespace, "--create-namespace"]
+    for layer in layers:
+        options += ["--values", layer]
     if release.folder or (release.origin is not None and release.origin.kind == "Application"):
         options.append("--take-ownership")  # an earlier task can copy an object of the chart, and Argo CD marks none for Helm
     return ["helm", "upgrade", "--install", release.name, *chart, *options, "--kube-context", "{target}"]
@@ -139,4 +143,5 @@ def _version_doubt(release: Release) -> str:
 
 def _is_of_the_owner(release: Release, home: Home) -> bool:
     """Whether the owner has installed a component, and not K3s."""
-    return any("rancher/" not in main_image(pods) for key in release.workloads for pods in home.assignment.pods_of(key))
+    templates = chain.from_iterable(map(home.assignment.pods_of, release.workloads))
+    return any("rancher/" not in main_image(pods) for pods in templates)

@@ -14,7 +14,7 @@ from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.routes import OF_TRAEFIK, ROUTE_KINDS
 from portkey_migrate.inspection.objects.address_requests import requests_of
-from portkey_migrate.inspection.platform.components import Component, Terms, Way, components_of
+from portkey_migrate.inspection.platform.components import Component, Terms, Way, components_of, product_names
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS, Fates
 from portkey_migrate.planning.home import Home, once_per_home
 from portkey_migrate.planning.platform import charts
@@ -45,21 +45,21 @@ def left_by_init(home: Home, terms: Terms) -> dict[str, str]:
 
 
 def components(home: Home) -> list[Component]:
-    """Those that the task copies."""
+    """The components that `copy-platform` copies."""
     return [component for component in fates(home).components if component.way is Way.COPIED]
 
 
 def has_product(home: Home, name: str) -> bool:
-    return any(product.name == name for component in components(home) for product in component.products)
+    return name in product_names(fates(home).components, Way.COPIED)
 
 
 def missing(home: Home) -> set[ObjectKey]:
-    """The objects of the task that Talos lacks."""
+    """The objects of `copy-platform` that Talos lacks."""
     return fates(home).to_copy.difference(home.on_talos.cluster)
 
 
 def has_task(home: Home) -> bool:
-    """A Talos that has everything needs none. A plan keeps the task that it has."""
+    """Whether the plan has `copy-platform`. A Talos that has everything needs no copy, but a plan keeps the task that it has."""
     is_planned = home.answers is not None and COPY_PLATFORM in home.answers.plan.tasks
     lacking = (key for key in missing(home) if key.kind != "Endpoints")
     return is_planned or any(lacking) or has_own_dns(home.assignment.objects.get(COREFILE))
@@ -102,7 +102,7 @@ def _names_k3s(key: ObjectKey, home: Home) -> bool:
 
 def _loses_its_annotations(key: ObjectKey, found: Fates, home: Home) -> bool:
     """Another ingress controller ignores the annotations for a login or an allow list."""
-    left = (product.name for component in found.components if component.way is Way.LEFT for product in component.products)
+    left = product_names(found.components, Way.LEFT)
     prefixes = tuple(_OF_A_CONTROLLER[name] for name in left if name in _OF_A_CONTROLLER)
     return key.kind in ROUTE_KINDS and any(name.startswith(prefixes) for name in ObjectMeta(home.assignment.objects[key]).annotations)
 

@@ -26,7 +26,10 @@ def of_platform(home: Home) -> Iterator[str]:
     if kept := _with_own_values(home):
         yield f"Talos has these components already, so it does not get the Helm values that they have on K3s: {', '.join(kept)}."
     yield from _dns(home)
-    yield from _copies(home)
+    yield from _empty_claims(home)
+    yield from _addresses_in_workloads(home)
+    yield from _address_requests(home)
+    yield from _applications_in_values(home)
     yield from _object_stores(home)
     yield from home.longhorn_disks.doubts()
     yield from platform_services.doubts(home, charts.releases(home), copied.fates(home).to_copy)
@@ -34,7 +37,7 @@ def of_platform(home: Home) -> Iterator[str]:
 
 
 def _with_own_values(home: Home) -> list[str]:
-    installed = {key for release in charts.releases(home) for key in release.workloads}
+    installed = set[ObjectKey]().union(*(release.workloads for release in charts.releases(home)))
     replaced = (one for one in copied.fates(home).components if one.way is Way.OWN and installed.isdisjoint(one.workloads))
     return [component.name for component in replaced if _values_of(component.workloads[0], home)]
 
@@ -55,23 +58,36 @@ def _dns(home: Home) -> Iterator[str]:
         yield f"The Corefile of Talos lacks your changes to {listed(edits.others)}. Add them to ConfigMap kube-system/coredns there."
 
 
-def _copies(home: Home) -> Iterator[str]:
-    """Where a copy differs from its original, or cannot work as that does."""
-    fates = copied.fates(home)
-    keys = sorted(copied.missing(home) & fates.assignment.objects.keys())
-    if claims := [f"{key.namespace}/{key.name}" for key in keys if key.kind == CLAIM]:
+def _empty_claims(home: Home) -> Iterator[str]:
+    """A PVC that the owner has to account for is named by another doubt."""
+    keys = copied.missing(home).difference(home.assignment.unaccounted())
+    if claims := sorted(f"{key.namespace}/{key.name}" for key in keys if key.kind == CLAIM):
         yield f"These PVCs of the platform are empty on Talos: {', '.join(claims)}."
-    for key in (key for key in keys if key.kind in BUILT_IN):
+
+
+def _addresses_in_workloads(home: Home) -> Iterator[str]:
+    for key in sorted(key for key in copied.missing(home) if key.kind in BUILT_IN):
         if traces := [trace for trace in copied.traces_in(key, home) if trace[0].isdigit()]:
             yield f"{key.kind} {key.namespace}/{key.name} names {listed(traces)} of K3s, and so does its copy. Add the value for Talos on K3s."
-    for key in (key for key in keys if fates.address_requests(key) and not fates.assignment.deployers.source_of(key)):
-        release = fates.assignment.deployers.release_of(key)
-        values = address_requests(_values_of(key, home)) if release is not None else []
+
+
+def _address_requests(home: Home) -> Iterator[str]:
+    """Talos' directory in Git keeps such a request away from what Argo CD or Flux deploys. Nothing does that for a deployment by hand."""
+    deployers = home.assignment.deployers
+    for key in sorted(filter(copied.fates(home).address_requests, copied.missing(home))):
+        if deployers.source_of(key):
+            continue
+        release = deployers.release_of(key)
+        values = address_requests(_values_of(key, home))
         action = f"delete {listed(values)} from the values of {release.name}" if release and values else "delete that request from its manifest"
         name = f"{short_kind(key)} {key.namespace}/{key.name}"
         yield f"{name} asks for an address of K3s, and its copy does not. Before you deploy it to Talos, {action}."
-    releases = filter(None, map(fates.assignment.deployers.release_of, fates.assignment.index.of_kind("Application", "ApplicationSet")))
-    if names := sorted({release.name for release in releases if _is_copied(release, home)}):
+
+
+def _applications_in_values(home: Home) -> Iterator[str]:
+    applications = home.assignment.index.of_kind("Application", "ApplicationSet")
+    releases = set(filter(None, map(home.assignment.deployers.release_of, applications)))
+    if names := sorted(release.name for release in releases if _is_copied(release, home)):
         yield f"The values of {listed(names)} have Applications that deploy all of K3s. Delete these values before a `helm upgrade` on Talos."
 
 

@@ -17,7 +17,6 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta, short_kind
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.writers import SEALING_KEY
-from portkey_migrate.inspection.platform.components import Way
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
 from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.planning.home import Home
@@ -95,13 +94,12 @@ def tasks(home: Home) -> Iterator[Item]:
 def _copy(home: Home) -> Iterator[Item]:
     """Traefik gets its certificates before any route, for which it would order one."""
     if copied.has_task(home):
-        names = [component.name for component in copied.components(home) if component.way is Way.COPIED]
+        names = [component.name for component in copied.components(home)]
         yield Item({"task": COPY_PLATFORM}, f"{listed(names, len(names))}, as K3s runs them" if names else "what you have added beside the platform")
     if ingress.carries_certificates(home):
         yield Item({"task": COPY_TRAEFIK_CERTIFICATES}, "those that it has ordered; it runs again when K3s has renewed one")
-        yield from _copy_task(
-            "copy-platform-routes", sorted(key for key in copied.missing(home) if key.kind in ROUTE_KINDS), "Traefik has their certificates now"
-        )
+        routes = sorted(key for key in copied.missing(home) if key.kind in ROUTE_KINDS)
+        yield from _copy_task("copy-platform-routes", routes, "Traefik has their certificates now")
 
 
 def tasks_before_cilium(home: Home) -> Iterator[Item]:

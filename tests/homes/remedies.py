@@ -20,6 +20,18 @@ def fix_of(home, check, *subject):
     return fix
 
 
+def fates(home):
+    """The fate of each object with its reason, as `migrate inventory` tells them, by `Kind/namespace/name`."""
+    objects = json.loads(home.migrate("inventory", "-o", "json").out)["objects"]
+    return {"/".join(filter(None, (found["kind"], found["namespace"], found["name"]))): (found["fate"], found.get("reason", "")) for found in objects}
+
+
+def copies(home):
+    """The objects that are copied with the platform, without CRDs and namespaces."""
+    copied = (name for name, (fate, _) in fates(home).items() if fate == "copied")
+    return {name for name in copied if not name.startswith(("CustomResourceDefinition/", "Namespace/"))}
+
+
 def manifests_in(remedy):
     return [yaml.safe_load(text) for text in re.findall(r"^apiVersion: .*(?:\n(?: |\w+:).*)+", remedy, re.MULTILINE)]
 

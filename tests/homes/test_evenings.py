@@ -3,6 +3,7 @@
 from portkey_migrate.core.model.findings import NEWEST_EDITION
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.traffic.answers import named_networks
+from tests.homes.remedies import copies
 
 
 def test_external_ip_of_the_machine_stays(load):
@@ -18,7 +19,7 @@ def test_own_dns_server_stops_last_and_starts_first(load):
     end_of_k3s = home.order.index("task/export-k3s")
     later = [subject for subject in home.order[end_of_k3s:] if subject.startswith(("app/", "task/names-lead-to-talos"))]
     assert home.order[end_of_k3s - 1] == later[0] == "app/resolver"
-    assert "ConfigMap/kube-system/coredns-custom" in home.plan.tasks["copy-platform-settings"].copies
+    assert "ConfigMap/kube-system/coredns-custom" in copies(home)
     assert home.findings() == {}
 
 

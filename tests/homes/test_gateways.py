@@ -3,17 +3,18 @@
 import pytest
 import yaml
 
+from tests.homes.remedies import copies
 from tests.support.manifests import manifest, workload
 
 API = "gateway.networking.k8s.io"
-GATEWAY = f"Gateway.{API}/gateway/home"
+GATEWAY = "Gateway/gateway/home"
 STRATEGIES = pytest.mark.parametrize(("machines", "all_at_once"), [("one-machine", True), ("three-machines", False)])
 LISTENERS = [{"name": "https", "port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{"name": "wildcard"}]}}]
 
 
 def gateway_with(**spec):
     """The Gateway, its certificate, and the Service that Cilium creates for it."""
-    gateway = manifest(GATEWAY, {"gatewayClassName": "cilium", "listeners": LISTENERS, **spec})
+    gateway = manifest(f"Gateway.{API}/gateway/home", {"gatewayClassName": "cilium", "listeners": LISTENERS, **spec})
     status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.200"}]}}
     service = manifest("Service/gateway/cilium-gateway-home", {"type": "LoadBalancer", "ports": [{"port": 443}]}, owner=gateway, status=status)
     return [gateway, service, manifest("Secret/gateway/wildcard")]
@@ -21,10 +22,6 @@ def gateway_with(**spec):
 
 def definition(name, version, channel="standard"):
     return manifest(f"CustomResourceDefinition//{name}.{API}", annotations={f"{API}/bundle-version": version, f"{API}/channel": channel})
-
-
-def copies(home):
-    return set(home.plan.tasks["copy-platform-settings"].copies)
 
 
 def values(home):
@@ -35,11 +32,11 @@ def values(home):
 def test_cilium_of_talos_serves_the_gateway(load, machines, all_at_once):
     home = load(machines, "cilium-gateway")
     assert "Left behind" not in home.init(all_at_once=all_at_once)
-    tasks = ["task/bootstrap-etcd", "task/install-gateway-api", "task/install-cilium", "task/copy-platform-settings"]
+    tasks = ["task/bootstrap-etcd", "task/install-gateway-api", "task/install-cilium", "task/copy-platform"]
     assert [subject for subject in home.order if subject in tasks] == tasks
     assert "copy-gateway-api" not in home.plan.tasks
     assert values(home)["gatewayAPI"]["enabled"]
-    assert copies(home) == {GATEWAY, f"GatewayClass.{API}//cilium"}
+    assert copies(home) == {GATEWAY, "GatewayClass/cilium"}
     assert home.findings() == {}
 
 
@@ -50,7 +47,7 @@ def test_certificate_from_another_namespace_comes_with_its_grant(load, machines,
     grant = f"ReferenceGrant.{API}/certs/for-gateway"
     home = load(machines, "cilium-gateway", *gateway_with(listeners=[listener]), manifest("Secret/certs/wildcard"), manifest(grant, allowed))
     assert "for-gateway" not in home.init(all_at_once=all_at_once)
-    assert {grant, "Secret/certs/wildcard"} < copies(home)
+    assert {"ReferenceGrant/certs/for-gateway", "Secret/certs/wildcard"} < copies(home)
 
 
 def test_definitions_that_are_new_enough_are_copied_before_cilium(load):
@@ -64,7 +61,7 @@ def test_definitions_that_are_new_enough_are_copied_before_cilium(load):
 def test_each_definition_keeps_its_channel(load):
     home = load("three-machines", "cilium-gateway", definition("tlsroutes", "v1.3.0", "experimental"))
     home.init()
-    files = [words[-1].partition("/crd/")[2] for words in home.plan.tasks["install-gateway-api"].commands.run]
+    files = [address.partition("/crd/")[2] for address in yaml.safe_load(home.read("talos/gateway-api/kustomization.yaml"))["resources"]]
     assert {f"experimental/{API}_tlsroutes.yaml", f"standard/{API}_gateways.yaml"} < set(files)
 
 
@@ -75,7 +72,7 @@ def test_gateway_treats_its_clients_as_on_k3s(load):
     home = load("three-machines", "cilium-gateway", *more)
     home.init()
     assert {"enableProxyProtocol": True, "xffNumTrustedHops": 1}.items() < values(home)["gatewayAPI"].items()
-    assert private in copies(home)
+    assert "CiliumGatewayClassConfig/kube-system/private" in copies(home)
 
 
 def test_gateway_keeps_its_address_in_one_evening(load):
@@ -91,11 +88,9 @@ def test_gateway_keeps_its_address_in_one_evening(load):
 )
 def test_gateway_does_not_ask_for_the_address_of_a_running_k3s(load, asking):
     home = load("three-machines", "cilium-gateway", *gateway_with(**asking))
-    home.init()
-    _, gateway = yaml.safe_load_all(home.read("talos/gateways.yaml"))
-    assert gateway["spec"] == {"gatewayClassName": "cilium", "listeners": LISTENERS}
-    assert copies(home) == {f"GatewayClass.{API}//cilium", "Secret/gateway/wildcard"}
-    assert home.order.index("task/create-gateways") < home.order.index("app/notes") < home.order.index("task/names-lead-to-talos")
+    assert "Gateway gateway/home asks for an address of K3s, and its copy does not" in home.init()
+    assert copies(home) == {GATEWAY, "GatewayClass/cilium", "Secret/gateway/wildcard"}
+    assert home.order.index("task/copy-platform") < home.order.index("app/notes") < home.order.index("task/names-lead-to-talos")
     assert home.findings() == {}
 
 

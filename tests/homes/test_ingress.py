@@ -91,15 +91,15 @@ def traefik_with_a_resolver(**metadata):
 
 
 @pytest.mark.parametrize("all_at_once", [False, True])
-def test_certificates_are_copied_directly_after_traefik_is_installed(load, all_at_once):
+def test_certificates_are_copied_directly_after_traefik(load, all_at_once):
     release = manifest("HelmRelease/kube-system/traefik", {"chart": {"spec": {"chart": "traefik", "version": "40.2.0"}}})
     home = load(*METALLB, release, traefik_with_a_resolver(**of_release("kube-system", "traefik")))
     assert "resolvers" not in home.init(all_at_once=all_at_once)
-    assert home.order[home.order.index("task/install-traefik") + 1] == "task/copy-traefik-certificates"
+    assert home.order[home.order.index("task/copy-platform") + 1] == "task/copy-traefik-certificates"
 
 
 def test_resolver_that_talos_will_lack_is_named(load):
-    home = load(*METALLB, traefik_with_a_resolver())
+    home = load(*METALLB, traefik_with_a_resolver(), talos=[*fresh_talos(), workload("Deployment/edge/traefik", image="traefik:v3.7.1")])
     home.init()
     assert "Talos lacks the certificate resolvers of kube-system/traefik (le)" in home.read("phases/migration.yaml")
     assert "copy-traefik-certificates" not in home.plan.tasks

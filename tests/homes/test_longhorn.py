@@ -7,7 +7,7 @@ import yaml
 
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.systems import helm
-from tests.homes.remedies import blocks, fix_of, pods_of
+from tests.homes.remedies import blocks, copies, fix_of, pods_of
 from tests.support.loaded_home import fresh_talos
 from tests.support.longhorn_homes import DEFAULT_DISK, DRIVER, MACHINES, SSD, UUID, app, apps, longhorn, longhorn_node, own, setting, with_disks
 from tests.support.manifests import manifest, of_kustomization, of_release
@@ -124,7 +124,7 @@ def test_tags_and_the_classes_that_select_them_are_carried(load):
     home = with_disks(load(*longhorn(), *apps(), fast, longhorn_node("porch", {**DEFAULT_DISK, "tags": ["ssd"]}, tags=["big"])))
     home.init()
     assert (disks_in(home, "porch")[0][0]["tags"], '["big"]' in home.read("talos/longhorn-porch.yaml").replace("\\", "")) == (["ssd"], True)
-    assert "StorageClass//fast" in home.plan.tasks["copy-platform-settings"].copies
+    assert "StorageClass/fast" in copies(home)
 
 
 def test_talos_that_exists_gets_disks_without_the_labels_of_k3s(load):
@@ -235,9 +235,7 @@ def test_backup_targets_and_their_secrets_arrive_with_the_platform(load):
     store = {"backupTarget": "s3://saved@home/", "backupTargetCredentialSecret": "bucket", "pollInterval": 3600}
     assert overrides(home) == {f"defaultBackupStore.{key}": value for key, value in store.items()}
     assert home.plan.tasks["copy-what-charts-name"].copies == ("Secret/longhorn-system/bucket", "Secret/longhorn-system/far")
-    assert [name for name in home.plan.tasks["copy-platform-settings"].copies if "Target" in name] == [
-        "BackupTarget.longhorn.io/longhorn-system/offsite"
-    ]
+    assert [name for name in copies(home) if "Target" in name] == ["BackupTarget/longhorn-system/offsite"]
 
 
 @pytest.mark.parametrize(

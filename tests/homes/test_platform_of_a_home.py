@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from portkey_migrate.systems import helm
+from tests.homes.remedies import copies, fates
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, of_release, service, workload
 
@@ -26,8 +27,7 @@ def test_ingress_and_argo_cd_keep_their_addresses_in_one_evening(load):
     _, *reserved, _ = yaml.safe_load_all(home.read("talos/load-balancer.yaml"))
     addresses = {pool["metadata"]["name"]: pool["spec"]["blocks"][0]["start"] for pool in reserved}
     assert addresses == {"argocd.argocd-server": "192.0.2.204", "kube-system.traefik": "192.0.2.200"}
-    (argocd,) = helm.installations(home.plan.tasks["install-argocd"].commands.run)
-    assert argocd.overrides == {"server.service.type": "LoadBalancer"}
+    assert {"Service/argocd/argocd-server", "Service/kube-system/traefik"} < copies(home)
     assert home.findings() == {}
 
 
@@ -44,7 +44,7 @@ def test_load_balancer_beside_a_chart_is_copied(load):
     ui = workload("Deployment/longhorn-system/ui", image="longhornio/longhorn-ui:v1.10.2", **of_release("longhorn-system", "longhorn"))
     home = load("three-machines", release, ui, balancer("longhorn-system", "by-hand", "ui"))
     assert "by-hand" not in home.init()
-    assert "Service/longhorn-system/by-hand" in home.plan.tasks["copy-platform-settings"].copies
+    assert "Service/longhorn-system/by-hand" in copies(home)
 
 
 def test_load_balancer_that_talos_will_lack_is_named(load):
@@ -53,14 +53,14 @@ def test_load_balancer_that_talos_will_lack_is_named(load):
     assert "reaches Service longhorn-system/longhorn-frontend (192.0.2.205)" in home.init()
 
 
-def test_rules_of_a_chart_come_with_it(load):
+def test_rules_of_a_chart_are_copied(load):
     home = load("one-machine", "rules-of-a-chart")
     alertmanager = home.k3s.objects["Alertmanager", "monitoring", "main"]
     of_its_operator = workload("StatefulSet/monitoring/alertmanager-main", owner=alertmanager)
     of_its_operator["spec"]["template"]["metadata"]["labels"] = {"app.kubernetes.io/instance": "main", "app.kubernetes.io/name": "alertmanager"}
     home.k3s.put(of_its_operator)
     assert "Left behind" not in home.init(all_at_once=True)
-    assert any("kube-prometheus-stack" in str(task.commands.run) for task in home.plan.tasks.values())
+    assert {fate for name, (fate, _) in fates(home).items() if name.startswith("PrometheusRule/")} == {"copied"}
     assert home.findings() == {}
 
 
@@ -75,7 +75,7 @@ def test_velero_gets_volumes_that_it_backs_up_and_its_backups_are_no_settings(lo
 def test_rule_of_the_owner_is_copied(load):
     home = load("one-machine", "rules-of-a-chart", manifest("PrometheusRule.monitoring.coreos.com/kube-system/mine"))
     home.init(all_at_once=True)
-    assert home.plan.tasks["copy-platform-settings"].copies == ("PrometheusRule/kube-system/mine",)
+    assert "PrometheusRule/kube-system/mine" in copies(home)
 
 
 @pytest.mark.parametrize(("namespace", "is_owned"), [("kube-system", True), ("wiki", True), ("wiki", False)])
@@ -120,10 +120,10 @@ def test_inventory_does_not_say_that_a_secret_stays_which_a_task_copies(load):
 
 
 @pytest.mark.parametrize("talos", [(), fresh_talos()], ids=["converted", "existing"])
-def test_applications_go_to_the_namespace_in_which_the_plan_installs_argo_cd(load, talos):
+def test_applications_go_to_the_namespace_to_which_argo_cd_is_copied(load, talos):
     case = (Path(__file__).parent / "cases/app-of-apps.yaml").read_text()
     elsewhere = case.replace("namespace: argocd", "namespace: delivery").replace("{name: argocd}", "{name: delivery}")
     home = load("three-machines", *yaml.safe_load_all(elsewhere), talos=talos)
     home.init()
-    (argocd,) = helm.installations(home.plan.tasks["install-argocd"].commands.run)
-    assert argocd.key.namespace == home.plan.target.names.argocd_namespace == "delivery"
+    assert any(name.startswith("StatefulSet/delivery/") for name in copies(home))
+    assert home.plan.target.names.argocd_namespace == "delivery"

@@ -3,7 +3,8 @@
 import pytest
 
 from portkey_migrate.inspection.objects.object_rules import cleaned
-from portkey_migrate.systems import cilium, helm
+from portkey_migrate.systems import cilium
+from tests.homes.remedies import copies
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, service, workload
 from tests.support.one_machine import ingress_at
@@ -17,15 +18,11 @@ def of_class(name, annotations):
     return manifest("Service/kube-system/traefik", spec, annotations=annotations)
 
 
-def overrides_of_traefik(home):
-    (installation,) = helm.installations(home.plan.tasks["install-traefik"].commands.run)
-    return installation.overrides
-
-
 def test_rolling_plan_carries_the_operator_and_names_the_address(load):
     home = load("three-machines", "tailscale-service")
     home.init()
-    assert home.order.index("task/carry-tailscale-operator") < home.order.index("app/admin")
+    assert "tailscale-operator" in home.plan.carried_components
+    assert home.order.index("task/copy-platform") < home.order.index("app/admin")
     assert "admin (100.64.0.9)" in home.plan.tasks["clients-use-new-addresses"].text
     assert cilium.planned_values(home.plan)["socketLB"] == {"hostNamespaceOnly": True}
     assert home.findings() == {}
@@ -52,22 +49,21 @@ def test_evening_offers_no_address_of_the_lan_and_sees_no_shared_port(load):
         ("kube-vip.io/kube-vip-class", {}, False),
     ],
 )
-def test_copy_and_chart_lose_only_a_class_that_talos_replaces(load, name, annotations, is_kept):
+def test_copy_loses_only_a_class_that_talos_replaces(load, name, annotations, is_kept):
     assert cleaned("Service", of_class(name, annotations)).get("spec.loadBalancerClass") == (name if is_kept else None)
-    values = manifest("HelmChartConfig/kube-system/traefik", {"valuesContent": f"service: {{loadBalancerClass: {name}}}"})
-    home = load("three-machines", TRAEFIK, of_class(name, annotations), values)
-    home.init()
-    assert overrides_of_traefik(home) == ({} if is_kept else {"service.loadBalancerClass": None})
-    assert ("--wait" in home.plan.tasks["install-traefik"].commands.run[0]) != is_kept
+    screen = load("three-machines", TRAEFIK, of_class(name, annotations)).init()
+    assert ("Service kube-system/traefik asks for an address of K3s, and its copy does not" in screen) != is_kept
 
 
 @pytest.mark.parametrize(
     ("field", "value"), [("loadBalancerClass", "tailscale"), ("loadBalancerSourceRanges", ["192.0.2.64/28"]), ("type", "ClusterIP")]
 )
-def test_ingress_without_values_is_no_more_open_than_on_k3s(load, field, value):
-    home = load("three-machines", TRAEFIK, service("kube-system", "traefik", **{"type": "LoadBalancer", field: value}))
-    home.init()
-    assert overrides_of_traefik(home) == {f"service.spec.{field}": value}
+def test_copy_of_the_ingress_is_no_more_open_than_on_k3s(load, field, value):
+    original = service("kube-system", "traefik", **{"type": "LoadBalancer", field: value})
+    home = load("three-machines", TRAEFIK, original)
+    assert "asks for an address" not in home.init()
+    assert "Service/kube-system/traefik" in copies(home)
+    assert cleaned("Service", original)[f"spec.{field}"] == value
 
 
 def test_owner_of_a_talos_is_told_what_its_cilium_lacks(load):

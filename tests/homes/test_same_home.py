@@ -3,6 +3,7 @@
 import pytest
 
 from portkey_migrate.core.model.findings import NEWEST_EDITION
+from tests.homes.remedies import copies
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, service, website, workload
 
@@ -130,7 +131,7 @@ MIRROR = manifest("Secret/wiki/wildcard", annotations={"reflector.v1.k8s.emberst
 def test_certificate_of_no_app_moves_with_the_platform(load):
     home = load("three-machines", CERT_MANAGER, *WILDCARD, *website("wiki", "wiki"))
     assert "wildcard" not in home.init()
-    assert home.plan.tasks["copy-platform-settings"].copies == ("Secret/certs/wildcard", "Certificate/certs/wildcard")
+    assert {"Secret/certs/wildcard", "Certificate/certs/wildcard"} < copies(home)
 
 
 def test_original_of_a_mirror_comes_before_the_app(load):
@@ -138,7 +139,7 @@ def test_original_of_a_mirror_comes_before_the_app(load):
     home.init()
     assert results(home, "settings-are-on-target") == []
     [file] = home.folder.glob("phases/*-platform.yaml")
-    home.edit(file, "Secret/certs/wildcard", "Secret/wiki/wildcard")
+    home.edit(file, "- task: copy-platform", "# no copy")
     [loss] = results(home, "settings-are-on-target")
     assert loss["fix"].endswith("- app/wiki:mirrors:certs/wildcard")
 

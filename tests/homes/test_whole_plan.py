@@ -167,7 +167,7 @@ def test_fresh_talos_blocks_only_the_move_itself_while_the_plan_installs_what_it
     assert blocks(home, "app", "notes") >= {"kinds-are-served", "settings-are-on-target"}
     remove_task(home, "seed-gitops-keys")
     assert blocks(home) == {"settings-are-on-target"}
-    remove_task(home, "install-sealed-secrets")
+    remove_task(home, "copy-platform")
     assert "kinds-are-served" in blocks(home)
 
 
@@ -189,11 +189,11 @@ def cert_manager_with_an_issuer():
     ]
 
 
-def test_issuer_that_a_planned_chart_brings_is_not_missed(load):
+def test_issuer_that_the_copy_brings_is_not_missed(load):
     home = load("three-machines", *NOTES, *cert_manager_with_an_issuer())
     home.init()
     assert ("app/notes", "settings-are-on-target") not in home.findings()
-    remove_task(home, "install-cert-manager")
+    remove_task(home, "copy-platform")
     (missed,) = (result["why"] for result in home.preflight("app", "notes") if result["check"] == "settings-are-on-target")
     assert missed == "the app needs ClusterIssuer.cert-manager.io/acme on Talos"
 
@@ -206,12 +206,12 @@ def test_task_after_the_app_provides_nothing_for_it(load):
     assert blocks(home) == {"settings-are-on-target"}
 
 
-def test_evening_warns_only_of_a_kind_that_no_task_installs(load):
+def test_evening_warns_only_of_a_kind_that_no_task_brings(load):
     home = load("one-machine", *NOTES, *SEALED)
     home.init(all_at_once=True)
     assert home.findings() == {}
-    remove_task(home, "install-sealed-secrets")
-    assert home.findings() == {("app/notes", "kinds-are-served"): "warn"}
+    remove_task(home, "copy-platform")
+    assert home.findings()["app/notes", "kinds-are-served"] == "warn"
 
 
 def test_address_of_an_app_moves_to_the_metallb_that_the_plan_installs(load):

@@ -85,7 +85,7 @@ def test_warning_about_many_apps_counts_them():
 
 
 @pytest.mark.parametrize("from_helm", [True, False])
-def test_each_class_of_ingress_nginx_is_installed_and_needs_no_warning(from_helm, tmp_path):
+def test_each_class_of_ingress_nginx_is_copied_and_needs_no_warning(from_helm, tmp_path):
     objects = []
     for name in ("lan", "public"):
         marks = of_release("edge", name) if from_helm else {}
@@ -97,8 +97,8 @@ def test_each_class_of_ingress_nginx_is_installed_and_needs_no_warning(from_helm
     home = home_with(*objects, values_on_k3s=lambda _: ChartValues({}, "ingress-nginx", "4.14.3"))
     plan = plan_of(home, tmp_path)
     assert [routes_are_served(context_of(home, plan, name)).verdict for name in plan.apps] == ["ok", "ok"]
-    del plan.tasks["install-ingress-nginx"]
-    assert [routes_are_served(context_of(home, plan, name)).verdict for name in plan.apps] == ["warn", "ok"]
+    del plan.tasks["copy-platform"]
+    assert [routes_are_served(context_of(home, plan, name)).verdict for name in plan.apps] == ["warn", "warn"]
 
 
 def test_new_app_does_not_count_as_planned_because_of_its_agent(tmp_path):

@@ -115,7 +115,7 @@ def init_with_a_chart_in_git(tmp_path, monkeypatch):
     """Runs `init` for a K3s whose Application `devices` has its chart in the checkout. Returns the phases and the `repo` of the settings."""
     node = manifest("Node//box", status={"nodeInfo": {"kubeletVersion": "v1.34.3+k3s1"}})
     application = manifest("Application/argocd/devices", {"source": {"path": "devices"}})
-    agent = workload("DaemonSet/devices/agent", pods={"hostPID": True}, labels={"argocd.argoproj.io/instance": "devices"})
+    agent = workload("DaemonSet/devices/agent", image="longhornio/longhorn-manager", labels={"argocd.argoproj.io/instance": "devices"})
     home = replace(home_with_objects([node, application, agent]), values_on_k3s=lambda _: ChartValues({}))
     (tmp_path / "checkout/devices").mkdir(parents=True)
     (tmp_path / "checkout/devices/Chart.yaml").write_text("name: devices")
@@ -299,7 +299,8 @@ def test_written_tasks_install_what_talos_lacks(tmp_path: Path) -> None:
         assert operator.run_command("init").code == 0
         tasks = [name for name, task in load(folder).tasks.items() if task.commands.run]
         assert tasks[0] == "allow-host-access"
-        assert {"install-metallb", "install-local-path-provisioner", "install-traefik", "install-flux"} < set(tasks)
+        assert {"install-metallb", "install-local-path-provisioner"} < set(tasks)
+        assert "copy-platform" in load(folder).tasks
         for name in tasks:
             result = operator.run_command("advance", "task", name, "-y", "--confirm", "bare")
             assert result.code == 0, result

@@ -46,7 +46,7 @@ def test_document_has_the_keys_on_which_scripts_rely_and_no_content_of_an_object
         ("books", ["app-is-as-planned"]),
     ]
     films = {"group": "apps", "kind": "Deployment", "namespace": "media", "name": "films", "assignment": "app", "apps": ["films"], "role": "workload"}
-    assert films in document["objects"]
+    assert films | {"fate": "moves"} in document["objects"]
     assert {"claim": "media/library", "apps": ["books", "films"], "way": "remount", "storage": "nfs"} in document["volumes"]
     assert {"host": "films.example", "path": "/", "apps": ["films"], "route": "Ingress/media/films"} in document["hosts"]
     assert "hunter2" not in json.dumps(document)

@@ -4,6 +4,7 @@ import pytest
 
 from portkey_migrate.data.volumes.definitions import claims_fit_their_definitions
 from portkey_migrate.planning.files.files import files
+from portkey_migrate.planning.platform import copied
 from tests.moves.order.homes import Planned
 from tests.support.homes import context_of, home_with_objects, planning_case
 
@@ -40,7 +41,7 @@ def test_pinned_app_is_asked_for_neither_a_device_nor_a_node_that_does_not_exist
     ("case", "names"), [("class-in-git-is-missing", {"two-copies"}), ("platform-settings-are-lost", {"acme", "nightly", "coredns-custom"})]
 )
 def test_settings_of_the_owner_are_copied(planned, case, names):
-    assert names <= {name.rpartition("/")[2] for name in planned(case).plan.tasks["copy-platform-settings"].copies}
+    assert names <= {key.name for key in copied.missing(planned(case).home)}
 
 
 def test_folder_for_talos_has_what_a_kustomization_depends_on(planned):

@@ -126,7 +126,8 @@ def test_each_release_is_copied_unless_it_is_made_for_k3s_and_only_one_that_acts
     objects = [found for name, image in images.items() for found in from_flux(name, image)]
     home = home_with([*objects, *from_flux("keda", "kedacore/keda", "https://me:hunter2@charts.example")])
     assert copies(home) == {f"Deployment/edge/{name}" for name in ("a", "b", "c", "flux", "keda")}
-    assert [*plan_of(home).carried_components] == ["flux"]
+    plan = plan_of(home)
+    assert [*plan.carried_components, *plan.left_components] == ["flux"]
 
 
 def test_chart_of_an_application_gets_its_files(plan_of):

@@ -91,7 +91,7 @@ def test_what_the_lab_lacks_is_named(home_of: HomeOf) -> None:
 def test_tasks_that_create_talos_are_left_out(home_of: HomeOf) -> None:
     home = home_of("rack")
     content = yaml.safe_load(simulation(Home(home.name, home.timezone, home.source))[0])
-    assert {"node/rack1", "task/bootstrap-etcd", "task/install-ingress-nginx"} <= set(content["not-simulated"])
+    assert {"node/rack1", "task/bootstrap-etcd", "task/copy-platform"} <= set(content["not-simulated"])
     addresses = [one["ip"] for side in content["clusters"].values() for one in side["nodes"].values()]
     addresses += [side["ingress"] for side in content["clusters"].values()]
     assert len(addresses) == len(set(addresses))

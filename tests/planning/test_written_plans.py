@@ -21,6 +21,7 @@ from portkey_migrate.planning.files.phases import phases
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.order.obstacles import obstacles_of
+from portkey_migrate.planning.platform import copied
 from portkey_migrate.planning.platform.charts import wanted
 from portkey_migrate.planning.platform.talos_pools import FreeRanges
 from portkey_migrate.systems import helm
@@ -114,7 +115,8 @@ def test_home_with_the_parts_of_k3s_gets_them_on_talos(home_of: HomeOf, tmp_path
     new = Home(home.name, home.timezone, home.source)
     plan = load(write(new, tmp_path))
     installed = [name for name in plan.tasks if name.startswith("install-")]
-    assert installed == ["install-metrics-server", "install-metallb", "install-local-path-provisioner", "install-traefik", "install-flux"]
+    assert installed == ["install-metrics-server", "install-metallb", "install-local-path-provisioner"]
+    assert {"traefik", "flux-system"} <= {component.name for component in copied.components(new)}
     assert all(plan.tasks[name].commands.run and plan.tasks[name].commands.done for name in installed)
     assert "talos-runs" in plan.tasks
     assert "git-takes-over" in plan.tasks
@@ -252,19 +254,18 @@ def test_address_that_cannot_move_is_asked_for_before_k3s_ends(home_of: HomeOf, 
 
 
 def test_charts_of_the_operator_can_contain_what_is_there_already(home_of: HomeOf, tmp_path: Path) -> None:
-    """Namespaces, and objects that need the definitions of the same chart, such as a ClusterIssuer."""
-    charts = {"cert-manager": "system/cert-manager", "metrics-server": "system/metrics-server"}
-    definition = manifest("CustomResourceDefinition//clusterissuers.cert-manager.io")
+    """Namespaces, and objects that need the definitions of the same chart, such as a RecurringJob."""
 
     def change(objects: dict[str, Any]) -> None:
-        objects["CustomResourceDefinition"] = [definition]
-        objects["ClusterIssuer.cert-manager.io"] = [manifest("ClusterIssuer.cert-manager.io//acme")]
+        with_components("longhornio/longhorn-manager")(objects)
+        objects["CustomResourceDefinition"] = [manifest("CustomResourceDefinition//recurringjobs.longhorn.io")]
+        objects["RecurringJob.longhorn.io"] = [manifest("RecurringJob.longhorn.io/longhornio/nightly")]
 
-    folder = write(replace(changed(home_of("rack"), change), target=None, charts=charts), tmp_path)
+    folder = write(replace(changed(home_of("rack"), change), target=None, charts={"longhorn": "system/longhorn"}), tmp_path)
     answer(folder)
     tasks = load(folder).tasks
-    assert tasks["copy-definitions"].copies == ("CustomResourceDefinition//clusterissuers.cert-manager.io",)
-    assert {"{repo}/system/cert-manager", "--take-ownership"} < set(tasks["install-cert-manager"].commands.run[0])
+    assert tasks["copy-definitions"].copies == ("CustomResourceDefinition//recurringjobs.longhorn.io",)
+    assert {"{repo}/system/longhorn", "--take-ownership"} < set(tasks["install-longhorn"].commands.run[0])
 
 
 def order_of(plan):
@@ -288,10 +289,8 @@ def test_each_chart_has_a_version_and_is_downloaded_before_anything_stops(home_o
     answer(folder)
     plan = load(folder)
     charts = {found.chart: found.version for task in plan.tasks.values() for found in helm.installations(task.commands.run)}
-    assert {"cilium", "longhorn", "sealed-secrets", "flux2"} <= charts.keys()
+    assert charts.keys() == {"cilium", "metrics-server", "local-path-provisioner", "longhorn"}
     assert all(charts.values())
-    assert "kubelet-csr-approver" not in charts
-    assert "https://bitnami.github.io/sealed-secrets" in plan.tasks["install-sealed-secrets"].commands.run[0]
     order = order_of(plan)
     assert order.index("longhorn-works-on-talos") < order.index("download-charts") < order.index("begin-downtime")
     assert order.index("install-longhorn") < order.index("storage-keeps-a-write") < order.index("names-lead-to-talos")

@@ -27,7 +27,15 @@ OF_A_CARRIED_COMPONENT = "they could make their component act outside the cluste
 #: The controllers that give an Ingress a name or a tunnel at a provider.
 _PUBLISHES_ELSEWHERE = re.compile("tailscale|cloudflare|ngrok|netbird")
 #: Their products act outside the cluster, but not because of these kinds.
-_PASSIVE = ("BackupStorageLocation", "VolumeSnapshotLocation", "ProxyClass", "CiliumGatewayClassConfig", "ClusterImageCatalog", "ImageCatalog")
+_PASSIVE = (
+    "AppProject",
+    "BackupStorageLocation",
+    "CiliumGatewayClassConfig",
+    "ClusterImageCatalog",
+    "ImageCatalog",
+    "ProxyClass",
+    "VolumeSnapshotLocation",
+)
 _NO_CREDENTIALS = re.compile("tls|cert|webhook|pull|regcred")
 
 

@@ -132,7 +132,9 @@ class Fates:
             return Fate("stays", "they belong to this migration")
         if key.kind == "Namespace":
             return None
-        questions = (self._by_the_plan, self._by_its_maker, self._by_its_kind, self._by_its_place)
+        questions = [self._by_the_plan, self._by_its_maker, self._by_its_kind, self._by_its_place]
+        if (key.kind, key.name) == ("AppProject", "default"):  # Argo CD would create one that permits everything as soon as it starts
+            questions = [self._by_the_plan, self._by_its_place]
         return next(filter(None, (question(key) for question in questions)), None)
 
     def _by_the_plan(self, key: ObjectKey) -> Fate | None:

@@ -47,6 +47,8 @@ _STATE = re.compile(
     r"|\w+(Status|State|Report|Content|Request)\..*|(Backup(Repository)?|Restore|PodVolume\w+|Data\w+)\.velero\.io"
     r"|(CSIStorageCapacity|VolumeAttachment|ResourceSlice)\..*k8s\.io|HelmChart\.source\.toolkit\.fluxcd\.io"
 )
+#: What the Job of a Helm hook needs comes with its next run. A hook of another kind, such as a ClusterIssuer, is a setting that lasts.
+_OF_HOOKS = ("Job", "Pod", "ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding", "ConfigMap", "Secret")
 #: Velero makes it, and opens its earlier backups only with the same password.
 _KEPT_SECRET = "velero-repo-credentials"  # noqa: S105 (the name of a Secret)
 _NAMING_LABELS = (INSTANCE, "app.kubernetes.io/name", "app.kubernetes.io/part-of", "app", "k8s-app")
@@ -96,7 +98,7 @@ class Origins:
             return MADE_FOR_TAILSCALE in ObjectMeta(manifest).labels
         if _STATE.fullmatch(f"{kind}.{group}") or key.kind in LEFT_OUT or (key.kind, key.name) == (TARGET, "default"):
             return True
-        if (key.kind == "EndpointSlice" and is_mirrored(manifest)) or "helm.sh/hook" in ObjectMeta(manifest).annotations:
+        if (key.kind == "EndpointSlice" and is_mirrored(manifest)) or (key.kind in _OF_HOOKS and "helm.sh/hook" in ObjectMeta(manifest).annotations):
             return True
         if key.name == _KEPT_SECRET or is_helm_revision(manifest) or self._assignment.deployers.release_of(key):
             return False

@@ -22,6 +22,10 @@ def has_copy_task(tasks: Iterable[Task]) -> bool:
     return any(task.method == COPY_PLATFORM for task in tasks)
 
 
+def is_platform_copied(context: Context) -> bool:
+    return has_copy_task(context.plan.tasks.values()) and context.migration.reached(f"task/{COPY_PLATFORM}", "done")
+
+
 def terms_of(plan: Plan, on_talos: ClusterObjects) -> Terms:
     return Terms(
         tasks=[*plan.tasks.values()],

@@ -76,6 +76,19 @@ def test_revision_of_a_release_without_objects_is_not_copied():
     assert set(ways([revision]).values()) == {"stays"}
 
 
+def test_default_project_arrives_with_argo_cd_although_its_server_has_written_it():
+    argo_cd = workload("Deployment/argocd/server", image="quay.io/argoproj/argocd:v3.4.3")
+    projects = [managed_by("argocd-server", manifest("AppProject/argocd/default")), manifest("AppProject/argocd/home")]
+    assert ways([managed_by("helm", argo_cd), *projects], carried=[]) == {"server": "copied", "default": "copied", "home": "replaced"}
+
+
+def test_setting_that_a_chart_creates_as_a_hook_is_copied():
+    hook = {"helm.sh/hook": "post-install"}
+    of_hooks = [manifest("ClusterIssuer//home", annotations=hook), manifest("ServiceAccount/edge/check", annotations=hook)]
+    certs = workload("Deployment/edge/certs", image="quay.io/jetstack/cert-manager-controller:v1.18.2")
+    assert ways([certs, *of_hooks]) == {"certs": "copied", "home": "copied", "check": "recreated"}
+
+
 def random_platform(chance):
     """Components between the random apps, with the same few names."""
     manifests = []

@@ -29,7 +29,7 @@ from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE
 from portkey_migrate.inspection.nodes.talos_nodes import patch_lines
 from portkey_migrate.inspection.platform.components import Way
 from portkey_migrate.inspection.platform.fates import Fates
-from portkey_migrate.inspection.platform.planned_copy import has_copy_task, read_fates
+from portkey_migrate.inspection.platform.planned_copy import has_copy_task, is_platform_copied, read_fates
 from portkey_migrate.inspection.workloads.images import imported_images
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.documents import documents_of
@@ -48,7 +48,7 @@ def platform_can_be_copied(context: Context) -> CheckResult:
     fates = read_fates(context)
     workloads = sorted(key for key in fates.to_copy if key.kind in BUILT_IN)
     results = [*_undecided(fates), *_gated_kinds(fates, context), *_permissions(fates, context)]
-    for key in workloads if not context.migration.reached(_SUBJECT, "done") or context.subject == _SUBJECT else ():
+    for key in workloads if not is_platform_copied(context) or context.subject == _SUBJECT else ():
         results += [*_directories(key, fates, context), *_nodes(key, fates, context), *_volumes(key, fates, context), *_images(key, context)]
     copied = [component for component in fates.components if component.way is Way.COPIED]
     result = worst_of(results, ok(f"{count(len(copied), 'component')} and {count(len(fates.to_copy), 'object')} can be copied"))
@@ -91,7 +91,7 @@ def how_to_open_gate(kind: str, version: str) -> list[Fix]:
 
 
 def _permissions(fates: Fates, context: Context) -> Iterator[CheckResult]:
-    if context.has_target and not context.migration.reached(_SUBJECT, "done"):
+    if context.has_target and not is_platform_copied(context):
         talos = kube_of(context, "target")
         rules = talos.rules()
         kinds = {key.kind for key in fates.to_copy if is_kubernetes_group(group_and_kind(key.kind)[0])}
@@ -162,7 +162,7 @@ def platform_copy_is_current(context: Context) -> CheckResult:
 
 def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
     """Before K3s ends: the copies that lack a change of K3s."""
-    if not context.migration.reached(_SUBJECT, "done"):
+    if not is_platform_copied(context):
         return
     drifts = grouped((drift, key) for key, drift in drifts_of(read_fates(context), read_records(context), context).items())
     subject = subject_of_the_platform(context.plan)

@@ -22,7 +22,7 @@ from portkey_migrate.inspection.assignment.objects import ClusterObjects, read_c
 from portkey_migrate.inspection.objects.object_rules import rule_of
 from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.platform.origins import is_helm_revision
-from portkey_migrate.inspection.platform.planned_copy import read_fates
+from portkey_migrate.inspection.platform.planned_copy import is_platform_copied, read_fates
 from portkey_migrate.inspection.platform.shared_deployers import objects_of
 
 #: Without these, a Secret of Talos works until it expires or changes. The plans of 0.4.0 are asked only for them.
@@ -53,7 +53,7 @@ def missing_on_talos(context: Context) -> Iterator[CheckResult]:
 
 def _missing(fates: Fates, on_talos: ClusterObjects | None, context: Context) -> Iterator[ObjectKey]:
     migration = context.migration
-    is_copied = migration.reached(f"task/{COPY_PLATFORM}", "done")
+    is_copied = is_platform_copied(context)
     recorded = {name: migration.recorded(f"app/{name}") for name in context.plan.apps if migration.reached(f"app/{name}", "committed")}
     moved = {name: objects_of(found) for name, found in recorded.items() if isinstance(found, AppInventory) and found.owned}
     for key, manifest in fates.assignment.objects.items():

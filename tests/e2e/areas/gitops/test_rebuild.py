@@ -35,20 +35,19 @@ def end_of_home():
         yield stack
 
 
-def plan(home, *already_served):
+def plan(home):
     """Adds the task for Cilium of the shipped plan, which `migrate init` writes only if it creates Talos."""
     home.site.set_addresses([f"{app}.home.arpa" for app in home.apps], home.source.machine.address)
     home.source.wait_for_workloads(*home.apps)
     home.init()
     shipped = yaml.safe_load((programs.REPOSITORY / "phases/1-bootstrap-talos.yaml").read_text())["do"]
     cilium = next(row for row in shipped if isinstance(row, dict) and row.get("task") == "install-cilium")
-    phase = next(file for file in sorted(home.folder.glob("phases/[0-9]*")) if "task: install-" in file.read_text())
+    phase = next(file for file in sorted(home.folder.glob("phases/[0-9]*")) if "task: copy-platform" in file.read_text())
     home.edit(phase.name, {"do": [*yaml.safe_load(phase.read_text())["do"], cilium]})
     (home.folder / "talos").mkdir(exist_ok=True)
     for name in ("cilium.yaml", "load-balancer.yaml"):
         shutil.copy(programs.REPOSITORY / "talos" / name, home.folder / "talos")
-    versions = {name: version for name, version in charts.use_in_plan(home.folder).items() if name not in already_served}
-    charts.package(home.charts, versions, cilium=lambda: charts.cilium_definitions() + SHOWS_VALUES)
+    charts.package(home.charts, charts.use_in_plan(home.folder), cilium=lambda: charts.cilium_definitions() + SHOWS_VALUES)
 
 
 def finish(home):
@@ -115,7 +114,7 @@ def test_home_with_flux_is_rebuilt(tmp_path, installed, site, end_of_home):
     storage = "{apiVersion: v1, kind: Namespace, metadata: {name: local-path-provisioner, labels: {%s}}}"
     blog = home.git.files["apps/blog/app.yaml"].replace(IMAGE, PRIVILEGED)
     home.wait_for_flux(home.source, home.git.commit({"apps/blog/app.yaml": blog, "platform/controllers/storage.yaml": storage % ""}))
-    plan(home, "cert-manager", "traefik")
+    plan(home)
     assert "✖" not in home.advance_until("migrate git")
 
     # A plan of an earlier release has applied the profile with the manager `kubectl`.
@@ -151,7 +150,7 @@ def test_home_with_argo_cd_is_rebuilt(tmp_path, installed, site, end_of_home):
     argocd.refresh(home.source)
     wait_for("the privileged blog", lambda: "privileged" in str(home.source.workloads("blog")))
     home.source.patch(f"{argocd.API}/applications/root", {"spec": yaml.safe_load(TOLERATES_A_PAUSE)})
-    plan(home, "cert-manager")
+    plan(home)
     assert "✖" not in home.advance_until("migrate git")
     home.commit_what_migrate_writes()
     home.do("advance task git-takes-over")

@@ -81,7 +81,9 @@ def test_platform_is_checked_copied_and_compared(case, chart):
     source.patch(COREFILE, {"data": {"Corefile": corefile["Corefile"] + OWN_ZONE}})
     source.patch(CERTS, {"spec": {"template": {"spec": {"volumes": [{"name": "data", "hostPath": {"path": "/data/certs"}}]}}}})
     case.init()
-    assert "mounts /data/certs, which Talos does not have" in case.migrate("advance task platform-fits-talos", status=None)
+    refusal = case.migrate("advance task platform-fits-talos", status=None)
+    assert "platform-can-be-copied" in refusal
+    assert "mounts /data/certs, which Talos does not have" in refusal
     source.patch(CERTS, {"spec": {"template": {"spec": {"volumes": None}}}})
     assert "settings-are-on-target" in case.blocking_checks("app blog")
 

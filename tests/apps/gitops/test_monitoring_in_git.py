@@ -164,7 +164,7 @@ def test_home_whose_flux_deploys_only_the_platform_gets_a_folder():
 # ---- the plan ----
 
 
-def test_grafana_in_a_stateful_set_moves_with_the_alertmanager_and_git_takes_their_release_over(tmp_path):
+def test_grafana_in_a_stateful_set_moves_with_the_alertmanager_and_their_application_comes_along(tmp_path):
     of_the_chart = {"app.kubernetes.io/instance": "stack", "helm.sh/chart": "kube-prometheus-stack-87.17.0"}  # Grafana's has no `managed-by`
     operator = workload("Deployment/stack/operator", image="prometheus-operator", labels=of_the_chart)
     objects = [operator, manifest("Alertmanager/stack/main", labels=of_the_chart)]
@@ -172,7 +172,11 @@ def test_grafana_in_a_stateful_set_moves_with_the_alertmanager_and_git_takes_the
     deployer, *_ = deploying("stack", *objects)
     deployer["spec"]["source"] = {"repoURL": "https://charts.example", "chart": "kube-prometheus-stack", "targetRevision": "87.17.0"}
     argo_cd = workload("Deployment/argocd/argocd-server", image="argoproj/argocd:v3.4.3")
-    plan = plan_of(home_with([argo_cd, deployer, *objects], {"stack": ChartValues({})}), tmp_path)
-    (app,) = (app for app in plan.apps.values() if app.installed)
-    assert plan.tasks[f"install-{app.name}"].commands.run[-1][-3:] == ("scale", "--replicas=0", "statefulset/grafana")
-    assert [name for name in plan.tasks if name in ("remove-zero-replicas", "git-takes-over")] == ["remove-zero-replicas", "git-takes-over"]
+    home = home_with([argo_cd, deployer, *objects], {"stack": ChartValues({})})
+    plan = plan_of(home, tmp_path)
+    assert [(app.installed, app.select[0].namespace) for app in plan.apps.values() if app.name != "wiki"] == [(False, "stack")]
+    tasks = ("copy-platform", "copy-applications", "remove-zero-replicas")
+    assert [name for name in plan.tasks if name in tasks] == ["copy-platform", "copy-applications"]
+    assert [(key.name, app.deployed_by) for app in home.assignment.apps.values() for key in app.workloads if key.namespace == "stack"] == [
+        (name, (ObjectKey.of(deployer),)) for name in ("main", "grafana")
+    ]

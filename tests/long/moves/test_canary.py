@@ -43,7 +43,20 @@ def test_move_and_rollback_write_no_secret(tmp_path: Path) -> None:
         assert operator.leaks(secret) == [str(operator.state / "with-secret")]
 
 
-def test_values_and_settings_of_the_platform_write_no_secret(tmp_path, monkeypatch):
+HELM = "helm upgrade --install traefik traefik --repo https://traefik.github.io/charts --version 34.2.0 --namespace kube-system"
+#: How the plans of that release install Traefik.
+OF_0_4_0 = [
+    {"task": "copy-what-charts-name", "copies": ["Secret/kube-system/dns"]},
+    {
+        "task": "install-traefik",
+        "run": [*HELM.split(), "--values", "k3s:release/kube-system/traefik", "--kube-context", "{target}"],
+        "done": ["kubectl", "--context", "{target}", "--namespace=kube-system", "get", "deployment/traefik"],
+    },
+]
+
+
+@pytest.mark.parametrize("is_copied", [True, False])
+def test_values_and_settings_of_the_platform_write_no_secret(tmp_path, monkeypatch, is_copied):
     """The Traefik of K3s has the canary among its values, also beside an address, and in a Secret that they name."""
     secret, make, world, folder = canary("attic"), worlds.make, tmp_path / "bare.yaml", tmp_path / "bare"
     values = {"pilot": secret, "envFrom": [{"secretRef": {"name": "dns"}}], "additionalArguments": [f"--plugin={secret}", "--trusted=10.42.0.0/16"]}
@@ -62,9 +75,12 @@ def test_values_and_settings_of_the_platform_write_no_secret(tmp_path, monkeypat
     with lab_operator(tmp_path, str(world), folder) as operator:
         assert operator.run_command("init").code == 0
         assert [path for path in folder.rglob("*") if path.is_file() and secret in path.read_text()] == []
-        assert operator.run_command("lint").code != 0
-        operator.change_plan("additionalArguments: { decide", "# { decide", "1-platform.yaml")
-        for task in ("download-charts", "copy-what-charts-name", "install-traefik"):
+        if is_copied:
+            tasks = ["copy-platform"]
+        else:
+            tasks = ["download-charts", *(task["task"] for task in OF_0_4_0)]
+            (folder / "phases/1-platform.yaml").write_text(json.dumps({"goal": "Talos has its platform", "do": OF_0_4_0}))
+        for task in tasks:
             assert operator.run_command("advance", "task", task, "-y", "--confirm", "bare", "--verbose").code == 0, operator.results[-1].err
         assert operator.leaks(secret) == []
 

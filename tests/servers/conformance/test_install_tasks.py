@@ -1,4 +1,4 @@
-"""The install tasks that `migrate init` writes, with Helm 3 and 4, kubectl and two API servers. No Pod runs."""
+"""The install tasks that `migrate init` writes or has written, with Helm 3 and 4, kubectl and two API servers. No Pod runs."""
 
 import json
 import re
@@ -25,7 +25,16 @@ VALUES_ON_K3S = {
     "providers": {"kubernetesGateway": {"enabled": True}},
     "globalArguments": ["--outdated"],
 }
+DOWNLOAD = {"task": "download-charts"}
 GATEWAY = "{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: traefik-gateway}}"
+SETTINGS = """\
+apiVersion: v1
+kind: Secret
+metadata: {name: settings}
+data:
+  password: {{ randAlphaNum 12 | b64enc }}
+  {{ if .Values.dropped }}dropped: MQ=={{ end }}
+"""
 VERSION_LIMIT = """\
 {{ if semverCompare ">3.7.1" (.Values.versionOverride | default .Values.image.tag) }}
 {{ fail "this chart only supports Traefik Proxy up to v3.7.1." }}
@@ -61,6 +70,12 @@ class Owner(Operator):
             text = re.sub(r'https://[^"]+', f"http://127.0.0.1:{self.repository.server_port}", file.read_text())
             tasks |= {row["task"]: row for row in yaml.safe_load(text)["do"] if "task" in row}
         return tasks
+
+    def helm_task(self, release, namespace, version, *options):
+        """The task with which the plans of 0.4.0 install Traefik."""
+        chart = ["traefik", "--repo", f"http://127.0.0.1:{self.repository.server_port}", "--version", version]
+        place = ["--namespace", namespace, "--create-namespace", "--values", f"k3s:release/{namespace}/{release}"]
+        return {"task": "install-traefik", "run": ["helm", "upgrade", "--install", release, *chart, *place, *options, "--kube-context", "{target}"]}
 
     def advance(self, *tasks, status=0):
         """Runs a plan with only these tasks."""
@@ -98,8 +113,9 @@ def test_traefik_of_k3s_is_installed_from_a_stricter_chart(owner, tmp_path):
     (chart / "crds").mkdir()
     (chart / "crds/older.yaml").write_text(json.dumps(older))
     owner.publish(chart, "40.1.0")
-    tasks = owner.init()
-    download, install = tasks["download-charts"], tasks["install-traefik"]
+    owner.init()
+    download, install = DOWNLOAD, owner.helm_task("traefik", "kube-system", "40.1.0", "--skip-schema-validation")
+    install["overrides"] = {"versionOverride": "v3.7.1"}
     install["done"] = ["kubectl", "--context", "{target}", "--namespace=kube-system", "get", "gateway/traefik-gateway"]
 
     # Plans of earlier releases lack both additions.
@@ -107,10 +123,46 @@ def test_traefik_of_k3s_is_installed_from_a_stricter_chart(owner, tmp_path):
     assert "add --skip-schema-validation" in owner.advance(download, install | {"run": with_schema}, status=6)
     assert "add `versionOverride`" in owner.advance(download, install | {"overrides": {}}, status=6)
 
-    owner.advance(download, tasks["copy-gateway-api"], install)
+    copies = [f"CustomResourceDefinition/{found['metadata']['name']}" for found in definitions("gateway")]
+    owner.advance(download, {"task": "copy-gateway-api", "copies": copies}, install)
     values = json.loads(owner.run("helm get values traefik --kube-context=target -n kube-system --output=json"))
     assert values == VALUES_ON_K3S | {"versionOverride": "v3.7.1"}
     assert owner.run(f"kubectl --context=target get crd/{older['metadata']['name']} --output=jsonpath={{.spec.versions[*].name}}") == "v1beta1 v1"
+
+
+def test_traefik_of_k3s_is_copied_without_its_chart_and_helm_can_upgrade_it(owner, tmp_path):
+    """Only K3s has the chart in this version."""
+    chart = stopped_chart(tmp_path, "traefik", "{{ .Values.image.repository }}:{{ .Values.image.tag }}")
+    (chart / "templates/gateway.yaml").write_text(GATEWAY)
+    (chart / "templates/more.yaml").write_text(SETTINGS)
+    owner.clusters[0].define(tuple(definitions("gateway")))
+    archive = owner.publish(chart, "40.1.4+up40.1.0").rename(tmp_path / "of-k3s.tgz")
+    owner.run(f"helm install traefik {archive} --kube-context=source -n kube-system --values=- --set=dropped=1", VALUES_ON_K3S)
+    owner.run("kubectl --context=source -n kube-system set env deployment/traefik BY_HAND=hunter2")
+    tasks = owner.init()
+    assert "install-traefik" not in tasks
+    screen = owner.advance(tasks["copy-platform"])
+
+    def on_both(what):
+        return [json.loads(owner.run(f"kubectl --context={side} -n kube-system get {what} --output=json")) for side in NODES]
+
+    for what, field in (("deployment/traefik", "spec"), ("secret/settings", "data"), ("gateway/traefik-gateway", "apiVersion")):
+        original, copy = on_both(what)
+        assert copy[field] == original[field], what
+    written = "".join(file.read_text(errors="replace") for file in owner.folder.rglob("*") if file.is_file())
+    assert "hunter2" not in written + screen
+    assert json.loads(owner.run("helm get values traefik --kube-context=target -n kube-system --output=json")) == VALUES_ON_K3S | {"dropped": 1}
+
+    owner.run("kubectl --context=source -n kube-system create configmap later --from-literal=a=1")
+    owner.run("kubectl --context=source -n kube-system set env deployment/traefik --from=configmap/later")
+    owner.migrate("advance task copy-platform --yes")
+    for what, field in (("deployment/traefik", "spec"), ("configmap/later", "data")):
+        original, copy = on_both(what)
+        assert copy[field] == original[field], what
+
+    owner.run(f"helm upgrade traefik {archive} --kube-context=target -n kube-system --values=- --set=image.tag=3.7.13", VALUES_ON_K3S)
+    assert on_both("deployment/traefik")[1]["spec"]["template"]["spec"]["containers"][0]["image"].endswith(":3.7.13")
+    assert [[*secret["data"]] for secret in on_both("secret/settings")] == [["dropped", "password"], ["password"]]
 
 
 def test_pool_waits_for_the_definitions_that_cilium_creates_after_helm_has_ended(owner, tmp_path):

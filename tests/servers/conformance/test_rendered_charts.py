@@ -8,7 +8,7 @@ import yaml
 
 from tests.e2e.releases import stopped_chart
 from tests.e2e.site.platforms import definitions
-from tests.servers.conformance.test_install_tasks import owner  # noqa: F401 (a fixture)
+from tests.servers.conformance.test_install_tasks import DOWNLOAD, owner  # noqa: F401 (a fixture)
 
 # ruff: noqa: F811 (each test names that fixture)
 
@@ -53,8 +53,9 @@ def publish_and_install(owner, tmp_path, templates, values=None):
     return archive
 
 
-def without_pods(install):
-    return install | {"done": ["kubectl", "--context", "{target}", "--namespace=edge", "get", "deployment/door"]}
+def installation(owner):
+    """It waits for no Pod."""
+    return owner.helm_task("door", "edge", "1.2.3") | {"done": ["kubectl", "--context", "{target}", "--namespace=edge", "get", "deployment/door"]}
 
 
 def data(owner, side, name):
@@ -64,8 +65,8 @@ def data(owner, side, name):
 
 def test_generated_passwords_keep_the_values_of_k3s_and_helm_can_change_their_secrets(owner, tmp_path):
     archive = publish_and_install(owner, tmp_path, PASSWORDS, {"address": "old.example"})
-    tasks = owner.init()
-    screen = owner.advance(tasks["download-charts"], without_pods(tasks["install-traefik"]) | {"overrides": {"address": "new.example"}})
+    owner.init()
+    screen = owner.advance(DOWNLOAD, installation(owner) | {"overrides": {"address": "new.example"}})
     assert "1 release is as on K3s" in screen
     assert data(owner, "target", "looked-up") == data(owner, "source", "looked-up")
     assert data(owner, "target", "always-new") == data(owner, "source", "always-new") | {"address": "new.example"}
@@ -84,8 +85,8 @@ def test_change_by_hand_is_a_known_loss_that_names_only_its_field(owner, tmp_pat
     owner.run("kubectl --context=source -n edge patch secret/always-new --patch-file=/dev/stdin", {"stringData": {"address": "hunter2"}})
     owner.run("kubectl --context=source -n edge set env statefulset/reader TOKEN=hunter2")
     owner.run("kubectl --context=source -n edge delete secret/looked-up")
-    tasks = owner.init()
-    plan = (tasks["download-charts"], without_pods(tasks["install-traefik"]))
+    owner.init()
+    plan = (DOWNLOAD, installation(owner))
     refusal = owner.advance(*plan, status=3)
     for words in ("Secret/always-new (data.address)", "StatefulSet/reader (containers[main].env[TOKEN])", "Secret/looked-up (only on Talos)"):
         assert words in refusal
@@ -103,15 +104,17 @@ def test_kinds_of_a_chart_are_defined_before_it_and_a_plan_without_that_gets_the
     archive = publish_and_install(owner, tmp_path, templates)
     owner.run("kubectl --context=source wait --for=condition=Established crd/middlewares.traefik.io")
     owner.run(f"helm upgrade door {archive} --kube-context=source -n edge --set=objects=true")
-    tasks = owner.init()
-    download, install = tasks["download-charts"], without_pods(tasks["install-traefik"])
+    owner.init()
+    download, install = DOWNLOAD, installation(owner)
     refusal = owner.advance(download, install, status=3)
     assert "no earlier task defines Certificate and Middleware" in refusal
-    assert re.findall(r"CustomResourceDefinition/\S+", refusal) == tasks["copy-definitions"]["copies"]
+    copies = [f"CustomResourceDefinition/{name}" for name in ("certificates.cert-manager.io", "middlewares.traefik.io")]
+    assert re.findall(r"CustomResourceDefinition/\S+", refusal) == copies
+    define = {"task": "copy-definitions", "copies": copies}
 
     owner.run("kubectl --context=source annotate crd/middlewares.traefik.io meta.helm.sh/release-name-")
-    assert "add to its `run`: --take-ownership" in owner.advance(download, tasks["copy-definitions"], install, status=3)
-    owner.advance(download, tasks["copy-definitions"], install | {"run": [*install["run"], "--take-ownership"]})
+    assert "add to its `run`: --take-ownership" in owner.advance(download, define, install, status=3)
+    owner.advance(download, define, install | {"run": [*install["run"], "--take-ownership"]})
 
     own["spec"]["versions"][0]["subresources"] = {"status": {}}
     (tmp_path / "traefik/templates/more.yaml").write_text(yaml.safe_dump(own))

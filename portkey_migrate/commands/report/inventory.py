@@ -15,12 +15,12 @@ _SECTIONS = {"shared": "Shared", "platform": "Platform", "left-behind": "Left be
 #: The keys of volumes without a claim, as the screen calls them.
 _FOLDERS = {"hostPath": "hostPath", "nfs": "NFS", "smb": "SMB"}
 _FATES = {
-    "moves": "move with an app",
-    "copied": "are copied with the platform",
-    "recreated": "are created again by a controller",
-    "replaced": "are replaced by Talos' own",
-    "stays": "stay for a reason",
-    "": "have no fate in the plan",
+    "moves": "moved with an app",
+    "copied": "copied with the platform",
+    "recreated": "created again by a controller",
+    "replaced": "replaced by Talos' own",
+    "stays": "left on K3s for a reason",
+    "": "without a fate",
 }
 _ROLES = ("workload", "claim", "route", "")
 _COLUMNS = (Column(""), Column(""), Column("", folds=True, below=True))
@@ -90,7 +90,7 @@ class InventoryPage(NamedTuple):
         ]
         yield Line(f"K3s has {count(len(objects), 'object')}: {', '.join(parts)}.{'' if wide else ' `-o wide` lists all of them.'}")
         fates = Counter(found.get("fate", "") for found in objects)
-        yield Line(f"Of these, {', '.join(f'{fates[fate]} {words}' for fate, words in _FATES.items() if fates[fate])}.")
+        yield Line(f"With this plan: {', '.join(f'{fates[fate]} {words}' for fate, words in _FATES.items() if fates[fate])}.")
         for kind, reason in self.content["unread"].items():
             yield Line(f"The objects of kind {kind} are unknown: {reason}", prefix="! ")
         if blocked := [app["name"] for app in apps if app["blockedBy"]]:

@@ -274,6 +274,14 @@ COMPONENTS: dict[str, Component] = {one.chart: one for one in (
 )}  # fmt: skip
 #: The programs that create their definitions before they are ready, with their charts.
 _OPERATORS = {"cilium-operator": "cilium"}
+#: The charts of the programs that `homes.py` gives to K3s, by a part of their images. Their copies have no label of a chart.
+_IMAGES = {
+    "/fluxcd/": "flux2",
+    "/argoproj/argocd:": "argo-cd",
+    "/mirrored-library-traefik:": "traefik",
+    "/ingress-nginx/controller:": "ingress-nginx",
+    "/nfs-subdir-external-provisioner:": "nfs-subdir-external-provisioner",
+}
 #: The programs that handle only objects in their own namespace.
 _ONLY_IN = {"argo-cd": ARGOCD}
 
@@ -335,7 +343,7 @@ class Components(Controller):
                     yield (chart,), 5.0  # the program starts again
             return
         labels = obj["metadata"].get("labels", {})
-        chart = _OPERATORS.get(labels.get("app.kubernetes.io/name", ""), "") if kind == "Pod" else labels.get(CHART, "").rpartition("-")[0]
+        chart = _OPERATORS.get(labels.get("app.kubernetes.io/name", ""), "") if kind == "Pod" else _chart_of(obj)
         if chart in COMPONENTS:
             yield (chart,), 0.1
 
@@ -357,12 +365,18 @@ class Components(Controller):
 
     def _workloads(self, world: Simulation, chart: str) -> list[Object]:
         objects = [*self.list(world, "Deployment"), *self.list(world, "DaemonSet")]
-        return [one for one in objects if is_active(one) and one["metadata"].get("labels", {}).get(CHART, "").rpartition("-")[0] == chart]
+        return [one for one in objects if is_active(one) and _chart_of(one) == chart]
 
     def _running_programs(self, world: Simulation) -> set[str]:
         """The names of the programs of which a Pod runs, ready or not."""
         running = [one for one in self.list(world, "Pod") if one.get("status", {}).get("phase") == "Running"]
         return {one["metadata"].get("labels", {}).get("app.kubernetes.io/name", "") for one in running}
+
+
+def _chart_of(workload: Object) -> str:
+    containers = workload["spec"]["template"]["spec"]["containers"]
+    by_image = (chart for part, chart in _IMAGES.items() for container in containers if part in container.get("image", ""))
+    return workload["metadata"].get("labels", {}).get(CHART, "").rpartition("-")[0] or next(by_image, "")
 
 
 def _is_available(workload: Object) -> bool:

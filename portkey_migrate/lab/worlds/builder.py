@@ -24,6 +24,7 @@ from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.initial_objects import (
     INITIAL_WRITER,
     certificate,
+    create_missing,
     create_platform_secrets,
     create_storage,
     make,
@@ -41,7 +42,7 @@ from portkey_migrate.lab.network.users import Callers, HostUsers, UserObserver, 
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, merge_patch
 from portkey_migrate.lab.platform import clusters
-from portkey_migrate.lab.platform.components import definition_of, start_argocd
+from portkey_migrate.lab.platform.components import CHART, COMPONENTS, definition_of, start_argocd
 from portkey_migrate.lab.platform.controllers import Programs, ServiceAddresses
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.programs.containers import Containers
@@ -178,6 +179,7 @@ def _create_cluster(world: Simulation, cluster: str, cluster_facts: Facts) -> No
         world.store.missing_groups[cluster] |= {KINDS["Application"].group}
     if cluster == "source":
         _define_kinds_of_charts(world)
+        _create_platform(world, cluster_facts.get("platform", {}))
         for app, values in world.environment.facts["apps"].items():
             _create_objects_outside_git(world, cluster, app, values)
     for kind in (*clusters.KUBERNETES, *_OF_PORTKEY, *others, IngressController):
@@ -190,6 +192,21 @@ def _define_kinds_of_charts(world: Simulation) -> None:
     for kind in sorted({template["kind"] for template in itertools.chain.from_iterable(templates)}):
         if KINDS[kind].crd:
             make(world, "source", definition_of(kind))
+
+
+def _create_platform(world: Simulation, programs: Facts) -> None:
+    """A Deployment and the definitions for each of these charts on K3s. Their controllers act there without them, but on Talos only with a copy."""
+    for chart, program in programs.items():
+        (namespace, name), image = program["deployment"].split("/"), program["image"]
+        world.environment.add_image(image)
+        metadata = {"name": name, "namespace": namespace, "labels": {CHART: f"{chart}-1.0.0"}}
+        spec = workload_spec({"app.kubernetes.io/name": name}, {"containers": [{"name": name, "image": image}]}, replicas=1)
+        for obj in (
+            {"kind": "Namespace", "metadata": {"name": namespace}},
+            *map(definition_of, COMPONENTS[chart].defines + COMPONENTS[chart].watches),
+        ):
+            create_missing(world, "source", obj)
+        make(world, "source", {"kind": "Deployment", "metadata": metadata, "spec": spec})
 
 
 def _clients(facts: Facts) -> Iterator[HostUsers | Callers]:

@@ -6,6 +6,12 @@ clusters:
   source:
     daemonsets: {kured: {annotations: null}} # it may reboot machines until somebody pauses it
     external-dns: null                       # it would have to move as an app before K3s can end, as in portkey-start-apps
+    platform:                                # by chart: what the apps need of it, for a plan that copies the platform
+      argo-cd: {deployment: argocd/argocd-server, image: "quay.io/argoproj/argocd:v3.2.0"}
+      external-secrets: {deployment: external-secrets/external-secrets, image: "ghcr.io/external-secrets/external-secrets:v0.20.4"}
+      ingress-nginx: {deployment: ingress-nginx/ingress-nginx-controller, image: "registry.k8s.io/ingress-nginx/controller:v1.14.3"}
+      snapshot-controller: {deployment: kube-system/snapshot-controller, image: "registry.k8s.io/sig-storage/snapshot-controller:v8.4.0"}
+      volsync: {deployment: volsync-system/volsync, image: "quay.io/backube/volsync:0.14.0"}
 proxmox: {106: {snapshots: null}}            # the operator has deleted old snapshots, which would keep the K3s disk in use
 
 # Charts in the operator's checkout of https://github.com/fahdr/portkey. `privileged`: the chart contains its own Namespace, whose Pods may use the host.

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER
-from portkey_migrate.apps.platform.later_settings import settings_that_would_end
+from portkey_migrate.apps.platform.copy.comparison import missing_on_talos
 from tests.apps.gitops.test_argocd_folder import application, installing
 from tests.apps.gitops.test_argocd_takeover import context_of
 from tests.support.manifests import manifest
@@ -17,5 +17,5 @@ def test_issuer_in_the_chart_of_an_application_is_missed_only_after_its_task(is_
     certs = application("certs", {"group": "cert-manager.io", "kind": "ClusterIssuer", "name": "own"})
     context = context_of(certs, manifest(f"{CLUSTER_ISSUER}//own"), tasks=installing({}) if is_planned else ())
     context.plan = replace(context.plan, phases=(SimpleNamespace(id="phase/end"),))
-    context.migration = SimpleNamespace(reached=lambda subject, _: has_run and subject == "task/install-certs")
-    assert any("Talos lacks ClusterIssuer/own" in result.message for result in settings_that_would_end(context)) == is_reported
+    context.migration = SimpleNamespace(reached=lambda subject, _: has_run and subject == "task/install-certs", sent_rows=lambda _: ())
+    assert any("Talos lacks ClusterIssuer/own" in result.message for result in missing_on_talos(context)) == is_reported

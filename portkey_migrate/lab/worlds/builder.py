@@ -150,6 +150,9 @@ def build_world(facts: Facts, seed: int, ranges: Mapping[str, Range] | None = No
             _create_cluster(world, cluster, cluster_facts)
     _deploy_apps(world, facts)
     create_platform_secrets(world, facts)
+    if platform := facts["clusters"]["source"].get("platform"):
+        world.run_until(START - 600)  # the apps have their nodes by then, so these Pods do not change where they run
+        _create_platform(world, platform)
     world.run_until(START)
     secrets.store_passwords(world)
     world.started = START
@@ -179,7 +182,6 @@ def _create_cluster(world: Simulation, cluster: str, cluster_facts: Facts) -> No
         world.store.missing_groups[cluster] |= {KINDS["Application"].group}
     if cluster == "source":
         _define_kinds_of_charts(world)
-        _create_platform(world, cluster_facts.get("platform", {}))
         for app, values in world.environment.facts["apps"].items():
             _create_objects_outside_git(world, cluster, app, values)
     for kind in (*clusters.KUBERNETES, *_OF_PORTKEY, *others, IngressController):

@@ -114,7 +114,6 @@ def repeat_the_copy_after_an_upgrade_on_k3s(home, platform):
 
 
 def let_git_take_over(home, platform):
-    assert "✖" not in home.advance_until("migrate git")
     home.migrate("git")
     platform.commit(home.target, home.folder / "git")
     home.do("advance task git-takes-over")
@@ -153,6 +152,7 @@ def test_platform_is_copied_upgraded_and_rebuilt_in_a_rolling_migration(rolling_
 
     kill_and_resume_the_copy(home)
     repeat_the_copy_after_an_upgrade_on_k3s(home, platform)
+    assert "✖" not in home.advance_until("migrate git")
     let_git_take_over(home, platform)
     home.site.set_addresses([HOST], home.target.machine.address)
     finish(home)
@@ -175,6 +175,7 @@ def test_platform_is_copied_to_real_talos_and_upgraded_in_an_all_at_once_migrati
     home.advance_until("task/copy-platform is done")
     assert home.question_with(BEGINS_THE_CONVERSION)
     home.serve_charts_again()
+    home.advance_until("migrate git")  # the task that waits for this commit is in the phase of the last app
     let_git_take_over(home, platform)
     finish(home)
     assert_that_the_owner_goes_on(home, platform)

@@ -88,21 +88,21 @@ def test_platform_is_checked_copied_and_compared(case, chart):
     assert "settings-are-on-target" in case.blocking_checks("app blog")
 
     screens = [case.migrate(f"advance task {task}") for task in ("platform-fits-talos", "copy-platform")]
-    assert "platform-copy-is-current" not in case.blocking_checks("task copy-platform")
+    assert "nothing to do" in case.migrate("advance task copy-platform")
     upgrade("--set=service.port=82")
-    assert "platform-copy-is-current" in case.blocking_checks("task copy-platform")
+    assert "platform-copy-is-current" in case.migrate("preflight task copy-platform", status=3)
     screens.append(case.migrate("advance task copy-platform"))
     assert helm(target, "get", "values", "certs", "--namespace=edge") == helm(source, "get", "values", "certs", "--namespace=edge")
     case.migrate("advance app blog --to protected -y")
     assert [resolved(target, name) for name in ("printer.lan", "nas.office")] == ["192.0.2.9", "192.0.2.10"]
 
-    assert "everything-is-assigned" not in case.blocking_checks("task nothing-is-forgotten")
+    assert "Talos lacks" not in case.migrate("preflight task nothing-is-forgotten", status=None)
     target.kubectl("delete", "storageclass/kept")
     refusal = case.migrate("preflight task nothing-is-forgotten", status=None)
     assert "Talos lacks StorageClass/kept" in refusal
     for command in re.findall(r"migrate (\w+ task copy-platform)", refusal):
         case.migrate(command, answer=agree)
-    assert "everything-is-assigned" not in case.blocking_checks("task nothing-is-forgotten")
+    assert "Talos lacks" not in case.migrate("preflight task nothing-is-forgotten", status=None)
     assert case.faults() == []
     assert [path for path in case.folder.rglob("*") if path.is_file() and b"canary-in-a" in path.read_bytes()] == []
     assert "canary-in-a" not in "".join(screens)

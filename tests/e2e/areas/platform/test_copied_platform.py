@@ -11,10 +11,11 @@ import yaml
 from tests.e2e.case import OwnClusters
 from tests.e2e.home import Home
 from tests.e2e.operating import PLAN_NAME
-from tests.e2e.real_platform import APP, COMPONENTS, FIRST_SETTINGS, HOST, RealPlatform, carry_all_components
+from tests.e2e.real_platform import APP, COMPONENTS, FIRST_SETTINGS, HOST, RealPlatform, carry_all_components, is_ready
 from tests.e2e.releases import helm
 from tests.e2e.site import charts, hardware
 from tests.e2e.site.network import COMPUTER
+from tests.e2e.site.waiting import wait_for
 from tests.e2e.talos_page import follow
 
 pytestmark = pytest.mark.for_releases
@@ -140,7 +141,10 @@ def rebuild(home, platform):
     readme = platform.repository.folder / page["readme"]
     follow(readme.parent, home.environment, "Today: save what Git lacks", blanks={"its-context-in-your-kubeconfig": "loft"})
     home.lose_talos()
-    follow(readme.parent, home.environment, *re.findall(r"(?m)^### (.+)", readme.read_text()), blanks={"its-context-in-your-kubeconfig": "gable"})
+    for heading in re.findall(r"(?m)^### (.+)", readme.read_text()):
+        if heading == "Settings":  # the page says that these need the running platform
+            wait_for("the components from Git", lambda: is_ready(home.target))
+        follow(readme.parent, home.environment, heading, blanks={"its-context-in-your-kubeconfig": "gable"})
 
 
 def test_platform_is_copied_upgraded_and_rebuilt_in_a_rolling_migration(rolling_home, stack):

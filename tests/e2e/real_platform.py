@@ -134,14 +134,17 @@ class RealPlatform:
                 self._helm(cluster, component, {"env": variables})
 
     def _apply(self, cluster, manifest, *options):
-        complaints = complaints_of(self._case, cluster, programs.find("kubectl"), "apply", *options, "--filename=-", stdin=manifest)
-        assert complaints == [], complaints
+        self._run_without_complaints(cluster, programs.find("kubectl"), "apply", *options, "--filename=-", stdin=manifest)
 
     def _helm(self, cluster, name, values, packages=programs.CONDA_PACKAGES):
         command = (programs.conda_folder(packages) / "bin/helm", "upgrade", "--install", name, self._folder / "charts" / name)
         options = (f"--namespace={name}", "--create-namespace", "--values=-")
-        complaints = complaints_of(self._case, cluster, *command, *options, stdin=json.dumps(values))
-        assert complaints == [], complaints
+        self._run_without_complaints(cluster, *command, *options, stdin=json.dumps(values))
+
+    def _run_without_complaints(self, cluster, *command, stdin):
+        """Talos warns of each Pod outside the profile `restricted`, however that has got there."""
+        complaints = complaints_of(self._case, cluster, *command, stdin=stdin)
+        assert [line for line in complaints if "Warning: would violate PodSecurity" not in line] == [], complaints
 
     def wait_for_settings(self, cluster, *components):
         for component in components:

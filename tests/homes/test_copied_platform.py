@@ -84,7 +84,7 @@ def test_store_of_an_app_is_copied_although_the_other_user_of_it_is_left(load):
 
 def test_zone_in_the_corefile_of_k3s_is_carried(load):
     home = load("one-machine", "pantry", "edited-corefile")
-    assert "The Corefile of Talos gets shed.arpa from K3s" in home.init(all_at_once=True)
+    assert "Talos gets your additions to CoreDNS (shed.arpa)" in home.init(all_at_once=True)
     assert "copy-platform" in home.plan.tasks
 
 

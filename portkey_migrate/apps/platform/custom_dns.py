@@ -26,7 +26,7 @@ _COREDNS = Ref("target", "Deployment", "kube-system", "coredns")
 _CARRIED = ("rewrite", "template")
 #: How its other lines begin in the Corefile that K3s writes (facts/k3s#what-k3s-brings-along).
 _USUAL = re.compile(
-    r"(errors|log|health|ready|kubernetes|prometheus|cache|loop|reload|loadbalance|import /etc/coredns/custom)\b.*|forward \. /etc/resolv\.conf.*"
+    r"(errors|log|health|ready|kubernetes|prometheus|cache 30|loop|reload|loadbalance|import /etc/coredns/custom)\b.*|forward \. /etc/resolv\.conf.*"
     r"|hosts /etc/coredns/NodeHosts \{[^.:]*\}",
     re.DOTALL,
 )
@@ -72,6 +72,12 @@ def has_own_dns(config_map: Object | None) -> bool:
     return bool(edits.servers or edits.rules)
 
 
+def lacking(edits: Edits, corefile: str) -> Edits:
+    """The servers and rules that a Corefile does not have."""
+    servers = [text for text in edits.servers if text.split()[0] not in corefile.split()]
+    return Edits(servers, [rule for rule in edits.rules if rule not in corefile], [])
+
+
 def is_extended(config_map: Object | None) -> bool:
     """Whether `AddCustomDns` has changed a Corefile."""
     return _BEGIN in (value_at(config_map, "data.Corefile") or "")
@@ -95,9 +101,9 @@ class AddCustomDns(Step):
             )
         is_imported = "/etc/coredns/custom" in corefile or CUSTOM_DNS.as_in_plans in context.plan.not_copied
         files = [] if is_imported else sorted((value_at(context.get(CUSTOM_DNS.ref("source")).object, "data") or {}).items())
-        edits = edits_of(context.get(COREFILE.ref("source")).object)
-        files += [(".override", rule) for rule in edits.rules if rule not in corefile]
-        files += [(".server", text) for text in edits.servers if text.split()[0] not in corefile.split()]
+        edits = lacking(edits_of(context.get(COREFILE.ref("source")).object), corefile)
+        files += [(".override", rule) for rule in edits.rules]
+        files += [(".server", text) for text in edits.servers]
         if not files:
             return {}
         inside, beside = ("".join(f"{text.rstrip()}\n" for name, text in files if name.endswith(ending)) for ending in (".override", ".server"))

@@ -53,7 +53,7 @@ def _dns(home: Home) -> Iterator[str]:
     added = ["coredns-custom"] if CUSTOM_DNS in copied.missing(home) else []
     added += [text.split()[0] for text in (*edits.servers, *edits.rules)]
     if added:
-        yield f"The Corefile of Talos gets {listed(list(dict.fromkeys(added)))} from K3s. `talosctl upgrade-k8s` can reset that file."
+        yield f"Talos gets your additions to CoreDNS ({listed(list(dict.fromkeys(added)))}) in its Corefile, which `talosctl upgrade-k8s` can reset."
     if edits.others:
         yield f"The Corefile of Talos lacks your changes to {listed(edits.others)}. Add them to ConfigMap kube-system/coredns there."
 

@@ -208,3 +208,20 @@ def test_post_renderer_reaches_only_one_of_two_releases_of_a_name():
 def test_patch_names_a_service_as_git_has_it():
     patches = flux.specs(flux_folder([TRAEFIK, asking(name="home-edge")], spec={"namePrefix": "home-"}))["edge"]["patches"]
     assert {patch["target"]["name"] for patch in patches} == {"edge"}
+
+
+def test_flux_creates_the_custom_resources_of_a_carried_component():
+    velero = workload("Deployment/velero/velero", image="velero/velero:v1.17.0")
+    folder = flux_folder([manifest("Schedule.velero.io/velero/nightly")], [velero], carried=["velero"])
+    assert not flux.specs(folder)["edge"].get("patches")
+
+
+@pytest.mark.parametrize(
+    ("contents", "spec", "reason"),
+    [
+        ([manifest("Plan.upgrade.cattle.io/kube-system/server")], {}, "Talos gets none of its objects from Git"),
+        ([TRAEFIK], {"suspend": True}, "it is suspended on K3s"),
+    ],
+)
+def test_kustomization_that_talos_does_not_get_is_named(contents, spec, reason):
+    assert "edge" in flux_folder(contents, spec=spec).notes[f"Kustomization of K3s that Talos does not get, because {reason}"]

@@ -63,6 +63,7 @@ def test_server_of_another_zone_is_carried(server):
 @pytest.mark.parametrize(
     ("corefile", "name"),
     [
+        (USUAL.replace("cache 30", "cache 120"), "cache"),
         (USUAL.replace("/etc/resolv.conf", "192.0.2.1"), "forward"),
         (USUAL.replace("      ttl 60", "      192.0.2.9 printer.lan\n      ttl 60"), "hosts"),
         (f"{USUAL}lan:53 {{\n    file /etc/coredns/lan.db\n}}\n", "lan:53"),

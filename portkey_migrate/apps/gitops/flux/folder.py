@@ -134,11 +134,22 @@ class FluxFolder:
         return [_manifest(manifest, key, manifest["spec"])]
 
     def _is_wanted(self, kustomization: OnTalos) -> bool:
-        is_off = value_at(kustomization.manifest, SUSPEND) and not kustomization.is_paused_by_a_move
-        is_off = is_off or self._assignment.places[kustomization.key].assignment == "left-behind"
-        if is_off or value_at(kustomization.manifest, "spec.kubeConfig") or kustomization.key_on_talos in self._of_talos:
-            return False
-        return kustomization.runs_apps or any(key.kind != "Namespace" for key in kustomization.kept)
+        return kustomization.key_on_talos not in self._of_talos and not self._exclusion(kustomization)
+
+    def _exclusion(self, kustomization: OnTalos) -> str:
+        """Why the folder never has a Kustomization; "" if nothing excludes it."""
+        if value_at(kustomization.manifest, SUSPEND) and not kustomization.is_paused_by_a_move:
+            return "it is suspended on K3s"
+        if self._assignment.places[kustomization.key].assignment == "left-behind":
+            return "the plan has it in `leave-behind`"
+        if value_at(kustomization.manifest, "spec.kubeConfig"):
+            return "it deploys to another cluster"
+        has_content = kustomization.runs_apps or any(key.kind != "Namespace" for key in kustomization.kept)
+        return "" if has_content else "Talos gets none of its objects from Git"
+
+    def _has_a_successor(self, kustomization: OnTalos) -> bool:
+        """Talos' root deploys the children of a parent."""
+        return kustomization.is_parent or kustomization.key_on_talos in self._of_talos
 
     def _obstacle(self, kustomization: OnTalos) -> str:
         """Why the folder cannot have a Kustomization yet; "" if it can."""
@@ -154,6 +165,8 @@ class FluxFolder:
         for key, kustomization in self._all.items():
             if obstacle := self._obstacles.get(key):
                 notes[f"Kustomization {obstacle}"].append(key.name)
+            elif self._request.fates and (reason := self._exclusion(kustomization)) and not self._has_a_successor(kustomization):
+                notes[f"Kustomization of K3s that Talos does not get, because {reason}"].append(key.name)
             elif key in self.moving and (inline := self._inline_fields(kustomization)):
                 fields = ", ".join(split_path(path)[-1] for path in inline)
                 notes["inline settings that are only in the cluster, until you add them to these files"].append(

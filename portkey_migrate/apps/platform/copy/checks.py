@@ -8,7 +8,7 @@ from posixpath import normpath
 
 from portkey_migrate.apps.copies.recorded_copies import Drift
 from portkey_migrate.apps.objects.health import subject_of_the_platform
-from portkey_migrate.apps.platform.copy.records import read_records
+from portkey_migrate.apps.platform.copy.records import Records, read_records
 from portkey_migrate.apps.platform.copy.task import drifts_of, pending_objects
 from portkey_migrate.apps.workloads.host_paths import is_on_talos
 from portkey_migrate.apps.workloads.node_demands import label_node, shortfall_of
@@ -24,11 +24,12 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.text import count, listed
-from portkey_migrate.inspection.assignment.objects import CLAIM, short_kind
+from portkey_migrate.inspection.assignment.objects import CLAIM, read_cluster, short_kind
 from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE
 from portkey_migrate.inspection.nodes.talos_nodes import patch_lines
 from portkey_migrate.inspection.platform.components import Way
 from portkey_migrate.inspection.platform.fates import Fates
+from portkey_migrate.inspection.platform.origins import is_helm_revision
 from portkey_migrate.inspection.platform.planned_copy import has_copy_task, is_platform_copied, read_fates
 from portkey_migrate.inspection.workloads.images import imported_images
 from portkey_migrate.systems.kube import kube_of
@@ -164,13 +165,27 @@ def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
     """Before K3s ends: the copies that lack a change of K3s."""
     if not is_platform_copied(context):
         return
-    drifts = grouped((drift, key) for key, drift in drifts_of(read_fates(context), read_records(context), context).items())
+    fates = read_fates(context)
+    records = read_records(context)
+    drifts = grouped((drift, key) for key, drift in drifts_of(fates, records, context).items())
     subject = subject_of_the_platform(context.plan)
     if outdated := _names(drifts.get(Drift.OUTDATED, ())):
         yield report(context, "settings", outdated, f"since the platform was copied, K3s has changed {listed(outdated)}", REPEAT, subject=subject)
     if differing := _names(drifts.get(Drift.CONFLICT, ())):
         what = f"K3s has changed {listed(differing)}, and `migrate` does not replace the copy on Talos"
         yield report(context, "settings", differing, what, "make the same change on Talos", subject=subject)
+    if left_over := _names(_deleted_on_k3s(records, context)):
+        yield warn(f"since the platform was copied, K3s has lost {listed(left_over)}", "no upgrade removes the copies, so delete them on Talos")
+
+
+def _deleted_on_k3s(records: Records, context: Context) -> list[ObjectKey]:
+    """Helm deletes old revisions by itself."""
+    if not context.clusters_run_together:
+        return []
+    on_k3s = read_cluster(context, "source")
+    on_talos = read_cluster(context, "target")
+    gone = (key for key in records.copies if key not in on_k3s and key.kind not in on_k3s.unread and key not in records.changed_on_k3s)
+    return [key for key in gone if key in on_talos and not is_helm_revision(on_talos[key])]
 
 
 def _names(keys: Sequence[ObjectKey] | set[ObjectKey]) -> list[str]:

@@ -13,7 +13,7 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import ReturnFields
 from portkey_migrate.apps.platform.copy.records import Records, drift_of_copy, read_records
 from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents
-from portkey_migrate.apps.platform.custom_dns import COREFILE, AddCustomDns, RestartCoreDns, has_own_dns
+from portkey_migrate.apps.platform.custom_dns import COREFILE, AddCustomDns, RestartCoreDns, edits_of, has_own_dns, lacking
 from portkey_migrate.apps.secrets.steps import KeepValues
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY
@@ -49,7 +49,7 @@ def objects_of_task(context: Context) -> CopiedObjects:
     """All objects for the first run, and for a repetition those that K3s has added or changed."""
     require_all_kinds(context)
     fates = read_fates(context)
-    keys = fates.to_copy | ({COREFILE} if _adds_dns(fates) else set())
+    keys = _without_overtaken_revisions(fates.to_copy, fates, context) | ({COREFILE} if _adds_dns(fates) else set())
     if context.migration.reached(context.subject, "done"):
         records = read_records(context)
         keys = pending_objects(fates, records, context).union(keys.intersection(records.unreturned))
@@ -64,7 +64,26 @@ def pending_objects(fates: Fates, records: Records, context: Context) -> set[Obj
     on_talos = read_cluster(context, "target") if new else None
     missing = {key for key in new if on_talos is not None and key not in on_talos and key.kind not in (*on_talos.unread, "Endpoints")}
     drifts = drifts_of(fates, records, context)
-    return missing | {key for key, drift in drifts.items() if drift is Drift.OUTDATED}
+    outdated = {key for key, drift in drifts.items() if drift is Drift.OUTDATED}
+    return _without_overtaken_revisions(missing | outdated, fates, context) | ({COREFILE} if _has_new_dns_edits(fates, context) else set())
+
+
+def _has_new_dns_edits(fates: Fates, context: Context) -> bool:
+    on_k3s = fates.assignment.objects.get(COREFILE)
+    if not (has_own_dns(on_k3s) and _adds_dns(fates)):
+        return False
+    return any(lacking(edits_of(on_k3s), value_at(context.get(COREFILE.ref("target")).object, "data.Corefile") or ""))
+
+
+def _without_overtaken_revisions(keys: set[ObjectKey], fates: Fates, context: Context) -> set[ObjectKey]:
+    """A Helm release that was installed or upgraded on Talos has its own history there, in which a revision of K3s would count as deployed."""
+    objects = fates.assignment.objects
+    revisions = [key for key in keys if key in objects and is_helm_revision(objects[key])]
+    if not revisions or not context.has_target:
+        return keys
+    on_talos = [ObjectMeta(manifest) for manifest in read_cluster(context, "target").list("Secret") if is_helm_revision(manifest)]
+    taken = {_release_name(revision) for revision in on_talos if MADE_BY not in revision.annotations}
+    return keys.difference(key for key in revisions if _release_name(ObjectMeta(objects[key])) in taken)
 
 
 def drifts_of(fates: Fates, records: Records, context: Context) -> dict[ObjectKey, Drift]:
@@ -160,7 +179,7 @@ COPY_PLATFORM_TASK = Method(
     words={
         "moves": "copies the components of K3s with their settings, and waits for their Pods",
         "back": "the copies stay",
-        "stays": "the copies stay on Talos, because moved apps use them, until its last machine is rolled back",
+        "stays": "the copies stay on Talos, because an app there can need them",
     },
     kind="task",
     expiry_checks=("platform-copy-is-current",),
@@ -172,12 +191,8 @@ COPY_PLATFORM_TASK = Method(
 
 
 def revisions_of_task(context: Context) -> CopiedObjects:
-    """A release that Flux or the owner has installed on Talos since has its own revisions."""
     fates = read_fates(context)
-    objects = fates.assignment.objects
-    on_talos = [manifest for manifest in read_cluster(context, "target").list("Secret") if is_helm_revision(manifest)]
-    taken = {_release_name(ObjectMeta(manifest)) for manifest in on_talos if MADE_BY not in ObjectMeta(manifest).annotations}
-    keys = [key for key in fates.later_revisions if _release_name(ObjectMeta(objects[key])) not in taken]
+    keys = _without_overtaken_revisions(fates.later_revisions, fates, context)
     for release in {fates.assignment.deployers.release_of(key) for key in keys}:
         for app in (app for key in fates.deployed_by(release) for app in fates.assignment.places[key].apps):
             if not (context.migration.reached(f"app/{app}", "committed") or context.migration.reached(f"app/{app}", "forgotten")):

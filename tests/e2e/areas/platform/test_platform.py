@@ -17,6 +17,7 @@ from tests.e2e.site.waiting import wait_for
 COREFILE = "/api/v1/namespaces/kube-system/configmaps/coredns"
 CERTS = "/apis/apps/v1/namespaces/edge/deployments/certs"
 OWN_ZONE = "\noffice:53 {\n  hosts {\n    192.0.2.10 nas.office\n  }\n}\n"
+LATER_ZONE = "\nshed:53 {\n  hosts {\n    192.0.2.11 saw.shed\n  }\n}\n"
 DEFINITION = """\
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -93,8 +94,16 @@ def test_platform_is_checked_copied_and_compared(case, chart):
     assert "platform-copy-is-current" in case.migrate("preflight task copy-platform", status=3)
     screens.append(case.migrate("advance task copy-platform"))
     assert helm(target, "get", "values", "certs", "--namespace=edge") == helm(source, "get", "values", "certs", "--namespace=edge")
+
+    source.patch(COREFILE, {"data": {"Corefile": corefile["Corefile"] + OWN_ZONE + LATER_ZONE}})
+    helm(target, "upgrade", "certs", chart, "--namespace=edge", "--reuse-values", "--set=service.loadBalancerIP=null,note=talos")
+    history = helm(target, "history", "certs", "--namespace=edge")
+    for _ in range(2):
+        upgrade("--set=note=k3s")
+    case.migrate("advance task copy-platform")
+    assert helm(target, "history", "certs", "--namespace=edge") == history
     case.migrate("advance app blog --to protected -y")
-    assert [resolved(target, name) for name in ("printer.lan", "nas.office")] == ["192.0.2.9", "192.0.2.10"]
+    assert [resolved(target, name) for name in ("printer.lan", "nas.office", "saw.shed")] == ["192.0.2.9", "192.0.2.10", "192.0.2.11"]
 
     assert "Talos lacks" not in case.migrate("preflight task nothing-is-forgotten", status=None)
     target.kubectl("delete", "storageclass/kept")
@@ -102,7 +111,10 @@ def test_platform_is_checked_copied_and_compared(case, chart):
     assert "Talos lacks StorageClass/kept" in refusal
     for command in re.findall(r"migrate (\w+ task copy-platform)", refusal):
         case.migrate(command, answer=agree)
-    assert "Talos lacks" not in case.migrate("preflight task nothing-is-forgotten", status=None)
+    source.kubectl("delete", "storageclass/kept")
+    verdict = " ".join(case.migrate("preflight task nothing-is-forgotten", status=None).split())
+    assert "Talos lacks" not in verdict
+    assert "K3s has lost StorageClass/kept" in verdict
     assert case.faults() == []
     assert [path for path in case.folder.rglob("*") if path.is_file() and b"canary-in-a" in path.read_bytes()] == []
     assert "canary-in-a" not in "".join(screens)

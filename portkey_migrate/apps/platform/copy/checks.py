@@ -162,12 +162,13 @@ def platform_copy_is_current(context: Context) -> CheckResult:
 
 
 def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
-    """Before K3s ends: the copies that lack a change of K3s."""
+    """Before K3s ends: the copies that lack a change of K3s. Each cluster has its own history of a Helm release."""
     if not is_platform_copied(context):
         return
     fates = read_fates(context)
+    objects = fates.assignment.objects
     records = read_records(context)
-    drifts = grouped((drift, key) for key, drift in drifts_of(fates, records, context).items())
+    drifts = grouped((drift, key) for key, drift in drifts_of(fates, records, context).items() if not is_helm_revision(objects[key]))
     subject = subject_of_the_platform(context.plan)
     if outdated := _names(drifts.get(Drift.OUTDATED, ())):
         yield report(context, "settings", outdated, f"since the platform was copied, K3s has changed {listed(outdated)}", REPEAT, subject=subject)

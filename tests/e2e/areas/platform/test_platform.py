@@ -113,7 +113,7 @@ def test_platform_is_checked_copied_and_compared(case, chart):
         case.migrate(command, answer=agree)
     source.kubectl("delete", "storageclass/kept")
     verdict = " ".join(case.migrate("preflight task nothing-is-forgotten", status=None).split())
-    assert "Talos lacks" not in verdict
+    assert "1 check blocks" not in verdict
     assert "K3s has lost StorageClass/kept" in verdict
     assert case.faults() == []
     assert [path for path in case.folder.rglob("*") if path.is_file() and b"canary-in-a" in path.read_bytes()] == []

@@ -11,10 +11,11 @@ import yaml
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.commands.session.prompts import Prompter
 from portkey_migrate.core.model.results import ok
+from portkey_migrate.inspection.platform.components import Way
 from portkey_migrate.moves import registry
 from portkey_migrate.planning.files.files import files
 from portkey_migrate.planning.home import warnings
-from portkey_migrate.planning.platform.installs import wanted
+from portkey_migrate.planning.platform.copied import fates
 from tests.support.homes import home as home_of
 from tests.support.lab_operator import lab_operator
 
@@ -102,6 +103,6 @@ def test_init_copies_what_a_machine_of_k3s_serves(world):
     home = replace(home_of(world), all_at_once=True)
     assert [home.proposals[app][:2] for app in ("notes", "photos")] == [("copy", "its file server ends with K3s")] * 2
     assert home.products[1].volumes == "local-path"
-    assert "nfs-subdir-external-provisioner" not in [component.name for component in wanted(home)]
+    assert [component.way for component in fates(home).components if "nfs" in component.name] == [Way.LEFT]
     assert f'# leave-behind:\n#   nfs:\n#     - "{SHARE}"\n' in files(home)["phases/migration.yaml"]
     assert any(f"before its machine is converted: NFS folder {SHARE}" in warning for warning in warnings(home))

@@ -104,7 +104,7 @@ def page() -> str:
     ]
     states = [row for kind in kinds.KINDS for row in _states(kind)]
     meanings = [(f"`{name}`", f"`{state}`", meaning) for name in kinds.KINDS for state, meaning in _MEANINGS[name].items()]
-    versions = [(name, row.proposed, row.program, row.has_run or "none") for name, row in VERSIONS.items()]
+    versions = [(name, row.proposed or "as on K3s", row.program, row.has_run or "none") for name, row in VERSIONS.items()]
     clusters = "The key `{}:` of a cluster in `phases/migration.yaml`."
     parts = [
         _HEAD.strip(),

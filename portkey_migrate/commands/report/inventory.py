@@ -84,10 +84,8 @@ class InventoryPage(NamedTuple):
     def _summary(self, *, wide: bool) -> Iterator[Block]:
         objects, apps = self.content["objects"], self.content["apps"]
         counts = Counter(found["assignment"] for found in objects)
-        parts = [
-            f"{counts['app']} in {count(len(apps), 'app')}",
-            *(f"{counts[name]} {title.lower()}" for name, title in _SECTIONS.items()),
-        ]
+        parts = [f"{counts['app']} in {count(len(apps), 'app')}"]
+        parts += (f"{counts[name]} {title.lower()}" for name, title in _SECTIONS.items() if counts[name])
         yield Line(f"K3s has {count(len(objects), 'object')}: {', '.join(parts)}.{'' if wide else ' `-o wide` lists all of them.'}")
         fates = Counter(found.get("fate", "") for found in objects)
         yield Line(f"With this plan: {', '.join(f'{fates[fate]} {words}' for fate, words in _FATES.items() if fates[fate])}.")

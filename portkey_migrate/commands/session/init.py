@@ -275,7 +275,7 @@ def obstacles(home: Home, connections: Connections) -> list[Obstacle]:
 def _warnings(home: Home) -> list[str]:
     commits = (f"A commit is needed: {commit.change}." for commit in needed_commits(home))
     found = [*warnings(home, carried_settings(copied.planned_tasks(home))), *refusals(home), *commits, *doubts.of_platform(home)]
-    found += (f"Left behind, because {reason}: {listed(names, 8)}." for reason, names in copied.not_copied(home).items())
+    found += copied.about_staying_objects(home)
     return [*work_for_the_owner(home), *found, *about_groups(home.order), *_limits_of_the_strategy(home)]
 
 

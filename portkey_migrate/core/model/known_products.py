@@ -18,7 +18,7 @@ class Product(NamedTuple):
     name: str  # also of its Helm release, its namespace and its task
     images: str = ""  # the ends of their names. A pattern matches whole parts of the path, so `reflector` is not `mdns-reflector`
     repository: str = ""  # of its chart, if Talos gets it from one
-    versions: Versions = Versions("")  # facts/platform-components#versions-of-charts
+    versions: Versions = Versions()  # facts/platform-components#versions-of-charts
     groups: str = ""  # each with its subgroups; `Kind.group` if other products share the group
     drivers: Mapping[str, str] = {}  # a pattern for provisioners and CSI drivers → their storage, as plans and screens name it
     title: str = ""  # for messages; "": its name
@@ -109,11 +109,11 @@ ROWS = (
     Product("snapshot-controller", "snapshot-controller snapshot-validation-webhook", groups="snapshot.storage.k8s.io",
             title="the snapshot controller"),
     Product("volsync", "backube/volsync", groups="volsync.backube", title="VolSync", resources_act_outside=True),
-    Product("cert-manager", "cert-manager-* trust-manager", versions=Versions("v1.19.3", has_run="v1.21.3"), groups="cert-manager.io",
+    Product("cert-manager", "cert-manager-* trust-manager", versions=Versions(has_run="v1.21.3"), groups="cert-manager.io",
             versioned_image="cert-manager-controller"),
-    Product("external-secrets", "external-secrets", versions=Versions("0.20.4", has_run="0.16.2"), groups="external-secrets.io",
+    Product("external-secrets", "external-secrets", versions=Versions(has_run="0.16.2"), groups="external-secrets.io",
             title="External Secrets"),
-    Product("sealed-secrets", "sealed-secrets-controller", versions=Versions("2.18.5", has_run="2.19.3"), groups="bitnami.com",
+    Product("sealed-secrets", "sealed-secrets-controller", versions=Versions(has_run="2.19.3"), groups="bitnami.com",
             title="Sealed Secrets", versioned_image="controller"),
     Product("csi-driver-smb", "smbplugin", drivers={"*smb.csi.k8s.io": "smb"}),
     Product("node-feature-discovery", "node-feature-discovery", groups="nfd.k8s-sigs.io"),
@@ -130,17 +130,17 @@ ROWS = (
     Product("contour", "projectcontour/contour", groups="projectcontour.io", title="Contour"),
     Product("nginx-ingress", "nginx/nginx-ingress"),
     Product("haproxy-ingress", "haproxytech/kubernetes-ingress haproxy-ingress"),
-    Product("traefik", "traefik library-traefik", versions=Versions("41.3.0", has_run="40.2.0"), groups="traefik.io traefik.containo.us",
+    Product("traefik", "traefik library-traefik", versions=Versions(has_run="40.2.0"), groups="traefik.io traefik.containo.us",
             title="Traefik"),
     Product("ingress-nginx", "ingress-nginx/* nginx-ingress-controller", versioned_image="controller"),
-    Product("argocd", "argoproj/argocd", versions=Versions("9.5.21", has_run="9.5.21"), title="Argo CD", chart="argo-cd",
+    Product("argocd", "argoproj/argocd", versions=Versions(has_run="9.5.21"), title="Argo CD", chart="argo-cd",
             groups="Application.argoproj.io ApplicationSet.argoproj.io AppProject.argoproj.io", resources_act_outside=True),
     Product("flux-system", "fluxcd/*", groups="fluxcd.io", title="Flux", resources_act_outside=True, chart="flux2", also_named="flux",
             versioned_image="controller"),
 )  # fmt: skip
 PRODUCTS = {product.name: product for product in ROWS}
 #: By the name of a program or a chart.
-VERSIONS = OF_PROGRAMS | dict(sorted((product.chart or product.name, product.versions) for product in ROWS if product.versions.proposed))
+VERSIONS = OF_PROGRAMS | dict(sorted((product.chart or product.name, product.versions) for product in ROWS if any(product.versions)))
 
 
 def products_of_kind(name: str) -> list[Product]:

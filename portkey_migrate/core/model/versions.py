@@ -9,7 +9,7 @@ from typing import NamedTuple
 class Versions(NamedTuple):
     """The versions of one product. Those of a component are numbered as its chart is."""
 
-    proposed: str  # unless K3s runs one that Talos can get
+    proposed: str = ""  # unless K3s runs one that Talos can get; "": it is copied
     has_run: str = ""  # the newest whose program has run; "": none
     program: str = ""  # the version of the program in the proposed chart; "": charts have the number of their program
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -11,10 +12,12 @@ from portkey_migrate.core.model import Task, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
+from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.routes import OF_TRAEFIK, ROUTE_KINDS
 from portkey_migrate.inspection.objects.address_requests import requests_of
 from portkey_migrate.inspection.platform.components import Component, Terms, Way, components_of, product_names
+from portkey_migrate.inspection.platform.exceptions import OF_A_CARRIED_COMPONENT
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS, Fates
 from portkey_migrate.planning.home import Home, once_per_home
 from portkey_migrate.planning.platform import charts
@@ -74,6 +77,13 @@ def planned_tasks(home: Home) -> list[Task]:
 def not_copied(home: Home) -> dict[str, list[str]]:
     """The names of the owner's objects beside the platform that stay on K3s, by the reason."""
     return grouped((reason, key.as_in_plans) for key, reason in fates(home).staying.items() if key not in home.on_talos.cluster)
+
+
+def about_staying_objects(home: Home) -> Iterator[str]:
+    """One sentence for each reason, and a second one if the owner can still bring the objects."""
+    for reason, names in not_copied(home).items():
+        remedy = " GitOps creates those that it deploys. Apply the others to Talos when K3s has ended." if reason == OF_A_CARRIED_COMPONENT else ""
+        yield f"Left behind, because {reason}: {listed(names, 8)}.{remedy}"
 
 
 def _reason_against(key: ObjectKey, found: Fates, home: Home) -> str:

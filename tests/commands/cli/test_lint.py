@@ -13,7 +13,7 @@ from portkey_migrate.core.model.known_products import VERSIONS
     [
         ("v1.100.0", "100.0.0", ["talos v1.100.0", "traefik 100.0.0"]),
         (VERSIONS["talos"].has_run, "9.0.0", []),
-        (VERSIONS["talos"].proposed, VERSIONS["traefik"].proposed, []),
+        (VERSIONS["talos"].proposed, VERSIONS["traefik"].has_run, []),
     ],
 )
 def test_version_that_is_newer_than_any_that_has_run_is_named_without_a_warning(migrate, working_folder, talos, traefik, untried):

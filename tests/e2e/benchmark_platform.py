@@ -3,12 +3,14 @@
     tests/e2e/run tests/e2e/benchmark_platform.py -s
 
 Both versions read one K3s, and each has a new Talos and the plan that its own `migrate init` writes. Chart downloads do not count.
+They take turns, because the first run also pays for what is still cold on the machine.
 """
 
 import sys
 import time
 from contextlib import ExitStack
 from datetime import datetime
+from statistics import median
 
 from tests.e2e.benchmark_downtime import show
 from tests.e2e.case import Case, OwnClusters
@@ -21,6 +23,7 @@ from tests.e2e.site.waiting import Repeated, wait_for
 BASELINE = "9ab15901"
 NOW = "now"
 LIMIT = 0.5
+RUNS = 3
 
 
 def advance_one_phase(case):
@@ -61,11 +64,11 @@ def seconds_until_ready(case, options=""):
     return ready_at[0] - start_of_first_task(case, began)
 
 
-def begin_again(home):
+def begin_again(home, number):
     """K3s forgets the first migration, and gets another empty Talos."""
     home.source.request("DELETE", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/portkey-migrate")
     home.source.request("DELETE", "/api/v1/namespaces/kube-system/secrets/portkey-migrate-journal")
-    home.lose_talos()
+    home.lose_talos(f"gable{number}", f"192.168.1.{61 + number}")
     home.target.kubectl("create", "service", "loadbalancer", "first", "--namespace=kube-system", "--tcp=9")  # as `OwnClusters` gives the first one
 
 
@@ -76,11 +79,16 @@ def test_platform_is_ready_in_half_the_time_of_the_release(tmp_path_factory, tmp
         home = OwnClusters(tmp_path, installed, site, stack, ("coredns", "local-path"), talos_is_empty=True)
         platform = RealPlatform(home, tmp_path / "platform", stack)
         platform.install()
-        now = seconds_until_ready(home)  # what is still cold counts against today's version
-        show(f"{NOW}: {now:.1f} s")
-        begin_again(home)
-        case = Case(tmp_path_factory.mktemp("case"), release, site, *home.clusters)
-        baseline = seconds_until_ready(case, f"--repo {platform.repository.folder}")
+        versions = {NOW: (installed, ""), BASELINE: (release, f"--repo {platform.repository.folder}")}
+        seconds = {name: [] for name in versions}
+        for number, name in enumerate([*versions] * RUNS):
+            if number:
+                begin_again(home, number)
+            program, options = versions[name]
+            seconds[name].append(seconds_until_ready(Case(tmp_path_factory.mktemp("case"), program, site, *home.clusters), options))
+            show(f"{name}: {seconds[name][-1]:.1f} s")
+    now = median(seconds[NOW])
+    baseline = median(seconds[BASELINE])
     show(f"{'':30}{BASELINE:>10}{NOW:>10}")
     show(f"{f'platform is ready (limit {LIMIT})':30}{baseline:10.1f}{now:10.1f}{now / baseline:8.2f}")
     assert now / baseline <= LIMIT

@@ -237,10 +237,10 @@ class OwnClusters(Case):
         self.stack.callback(cluster.stop)
         return cluster
 
-    def lose_talos(self):
-        """Replaces Talos by an empty cluster on the machine gable."""
+    def lose_talos(self, machine="gable", address="192.168.1.62"):
+        """Replaces Talos by an empty cluster on a new machine."""
         self.target.stop()
-        self.target = self.clusters[1] = self._add("gable", "192.168.1.62", TALOS, ("coredns",))
+        self.target = self.clusters[1] = self._add(machine, address, TALOS, ("coredns",))
         self.target.start()
         self.environment["KUBECONFIG"] = str(self.target.kubeconfig)
 

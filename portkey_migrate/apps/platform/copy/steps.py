@@ -11,6 +11,7 @@ from portkey_migrate.apps.copies.node_ports import fix_for_node_port, require_fr
 from portkey_migrate.apps.copies.recorded_copies import Drift, with_record
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.objects.ownership import ReturnFields
 from portkey_migrate.apps.platform.copy.records import DECLARED, Records, drift_of_copy, read_records, record_of
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, LAST_APPLIED, MADE_BY_FIELD, MARK_FIELD
@@ -41,6 +42,8 @@ _ANNOTATIONS = "metadata.annotations."
 _AUTHORITIES = ("spec.conversion.webhook.clientConfig.caBundle", "spec.caBundle")
 #: What binds a PVC or a PV to the other one on K3s.
 _BINDING = ("spec.volumeName", "spec.selector", "spec.dataSource", "spec.claimRef")
+#: In `Context.observations`: the objects that the current step has read.
+_READ = "objects of the step"
 
 
 class _OfPlatform(StepOnTalos):
@@ -74,21 +77,33 @@ class CopyAsItRuns(_OfPlatform):
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch")
     retry = Retry.RENEWED
 
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """It reads each object once for an attempt, because a CRD can have a megabyte."""
+        observed = context.get(ref)
+        context.observations[_READ] = {ref: observed.object}
+        return observed
+
+    def _as_read(self, ref: Ref, context: Context) -> Object | None:
+        read: dict[Ref, Object | None] = context.observations.setdefault(_READ, {})
+        if ref not in read:
+            read[ref] = context.get(ref).object
+        return read[ref]
+
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None:
             if self.object_kind == "Service":
                 require_free_node_ports(self.ref(context), context)
-            return {MADE_BY_FIELD: context.key} if context.exists(self._original) else None
+            return {MADE_BY_FIELD: context.key} if self._as_read(self._original, context) is not None else None
         if Records.__name__ not in context.observations:  # only those of earlier runs count, so they are read once
             context.observations[Records.__name__] = read_records(context)
         is_outdated = drift_of_copy(self.key, context.observations[Records.__name__], context) is Drift.OUTDATED
         return {MARK_FIELD: context.key} if is_outdated else {}
 
     def sent_only(self, context: Context) -> Fields:
-        original = context.get(self._original).object
+        original = self._as_read(self._original, context)
         if original is None:
             return {}
-        copy = context.get(self.ref(context)).object
+        copy = self._as_read(self.ref(context), context)
         if rule_of(self.object_kind).clean or self.object_kind in (CLAIM, "PersistentVolume"):
             return self._cleaned(original, copy, context)
         withheld = requests_of(original, moves_at_once=context.plan.moves_at_once)
@@ -134,13 +149,22 @@ class CopyAsItRuns(_OfPlatform):
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.is_noop:
             return ok("Talos has it already" if change.after is not None else "K3s no longer has it")
-        original = context.get(self._original).object
+        original = self._as_read(self._original, context)
         copy = context.get(change.ref).object
         if original is None or copy is None:
             return super().verify(change, context)
         result = ok().changed(values={DECLARED: list(record_of(self.key, original, copy, context))})
         is_read_by_apps = self.object_kind == "Secret" or not is_kubernetes_group(group_and_kind(self.object_kind)[0])
         return with_record(result, self.key, context) if is_read_by_apps else result
+
+
+class ReturnFieldsOfDefinition(ReturnFields):
+    """Gives a copied CRD the field managers that it has on K3s, without a dry run, in which the API server would validate its schema once more."""
+
+    kind = "platform-definition-fields"
+
+    def _obstacle(self, context: Context) -> str:
+        return ""
 
 
 def _has_its_volume(claim: Object, context: Context) -> bool:

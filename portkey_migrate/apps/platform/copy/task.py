@@ -12,7 +12,7 @@ from portkey_migrate.apps.copies.recorded_copies import Drift
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import ReturnFields
 from portkey_migrate.apps.platform.copy.records import Records, drift_of_copy, read_records
-from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents
+from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents, ReturnFieldsOfDefinition
 from portkey_migrate.apps.platform.custom_dns import COREFILE, AddCustomDns, RestartCoreDns, edits_of, has_own_dns, lacking
 from portkey_migrate.apps.secrets.steps import KeepValues
 from portkey_migrate.core.cluster.context import Context
@@ -155,7 +155,7 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
             Check("platform-can-be-copied"),
             *((MakeNamespaceOfComponents if name in with_pods else MakeNamespace)(name) for name in namespaces),
             *(CopyAsItRuns(*key) for key in first),
-            *(ReturnFields("target", *key) for key in returned_early),
+            *((ReturnFieldsOfDefinition if key.kind == DEFINITION else ReturnFields)("target", *key) for key in returned_early),
             *_waits(first),
             *(KeepValues(key.namespace, key.name) for key in first if key.kind == "Secret" and key.namespace in with_generators),
             *(CopyAsItRuns(*key) for key in later),

@@ -3,6 +3,7 @@
 schema: portkey.dev/v1
 name: portkey
 timezone: Asia/Dubai
+connection-wait: 1m # for a stopped app; a volume of Ceph needs time to attach
 
 source:
   kind: k3s

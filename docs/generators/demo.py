@@ -8,8 +8,10 @@ from __future__ import annotations
 import os
 import pty
 import sys
+import textwrap
 import time
 from dataclasses import dataclass
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -20,13 +22,15 @@ from portkey_migrate.commands.rehearsal.rehearse import folders
 from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing.terminal import Terminal, terminal_of
 from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE
-from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.errors import Blocked, MigrateError
 from portkey_migrate.core.text import shell_line
 
 SEED, WORLD = 1, "portkey"
 SIDES = {"source": "served by K3s", "target": "served by Talos", "none": "down"}
 APPS = {"speedtest": "without data", "vaultwarden": "with a volume on Ceph"}
 _SHOWN = ("vaultwarden", 1)  # the move whose output is shown: the first cutover with a downtime
+_REFUSED = ("vaultwarden", 0)  # the move that first meets a stale backup
+_UNTIL_NEXT_BACKUP = 7 * 3600  # seconds; that of vaultwarden runs every six hours
 _STDOUT = terminal_of(sys.stdout)  # before `main` changes the environment
 
 
@@ -36,22 +40,45 @@ class DemoScreen:
 
     rehearsal: run.RunningRehearsal
 
-    def run_command(self, verb: str, subject: str, *, shows_output: bool = False) -> bool:
-        """Returns whether the command has succeeded. Its output is also shown if it has not."""
+    def run_command(self, verb: str, subject: str, *, shows_output: bool = False, refusal: int | None = None) -> bool:
+        """Returns whether the command has succeeded, or has ended with the status of the expected `refusal`. A failure shows its output."""
         argv = (verb, *subject.split("/"), *(["-y"] if shows_output else []))
-        folder = self.rehearsal.scratch / "commands" / f"{len(self.rehearsal.commands) + 1:02d}"
-        screen, device = pty.openpty()
-        command = processes.start(argv, self.rehearsal.home, self.rehearsal.state, self.rehearsal.lab.path, folder=folder, stderr_fd=device)
-        os.close(device)
-        progress = [line for line in final_lines(read_to_end(screen)) if "This is the lab" not in line]
-        result = command.wait()
-        self.rehearsal.commands.append(result)
+        result, progress = self._run(argv, refusal)
         users = self.rehearsal.lab.ask("users").get(subject.removeprefix("app/"))
         serves = f", {SIDES[users['serves']]}" if users is not None else ""
         _write(f"$ migrate {' '.join(argv):<34} # {self.rehearsal.state_of(subject)}{serves}")
         if shows_output or result.code:
             _write(*progress, *(result.out.splitlines() if result.code else []))
+        return result.code == (refusal or 0)
+
+    def show_report(self) -> bool:
+        """Only its beginning, which tells the team what happens next."""
+        result, _ = self._run(("report",))
+        beginning = takewhile(lambda line: not line.startswith("Products:"), result.out.splitlines())
+        lines = (textwrap.fill(line, 80, subsequent_indent="  ") for line in beginning if line and "This is the lab" not in line)
+        _write("", f"$ {'migrate report':<42} # Markdown for the team", *lines, "…")
         return result.code == 0
+
+    def show_stale_backup(self, app: str) -> bool:
+        """Returns whether the move was refused. The next scheduled backup then succeeds."""
+        self.rehearsal.lab.ask("scenario", name="backup-31h-old", app=app)
+        _write("(its backups have failed since yesterday)")
+        is_refused = self.run_command("advance", f"app/{app}", refusal=Blocked.exit)
+        self.rehearsal.lab.ask("advance", seconds=_UNTIL_NEXT_BACKUP)
+        _write(f"({_UNTIL_NEXT_BACKUP // 3600} hours later, VolSync has made a new backup)")
+        return is_refused
+
+    def _run(self, argv: tuple[str, ...], refusal: int | None = None) -> tuple[processes.CommandResult, list[str]]:
+        """The result of a command, and the lines that stay on its terminal."""
+        folder = self.rehearsal.scratch / "commands" / f"{len(self.rehearsal.commands) + 1:02d}{'-refused' if refusal else ''}"
+        screen, device = pty.openpty()
+        command = processes.start(argv, self.rehearsal.home, self.rehearsal.state, self.rehearsal.lab.path, folder=folder, stderr_fd=device)
+        os.close(device)
+        progress = [line for line in final_lines(read_to_end(screen)) if "This is the lab" not in line]
+        result = command.wait()
+        if result.code != refusal:  # the verdict counts each other failure
+            self.rehearsal.commands.append(result)
+        return result, progress
 
     def prepare_move(self, app: str) -> bool:
         """Waits for the app's window before an outage, and runs its tasks, again if the wait made their results too old."""
@@ -90,13 +117,15 @@ def run_demo(rehearsal: run.RunningRehearsal) -> bool:
         for number, (verb, state) in enumerate(moves):
             if verb == "advance" and not screen.prepare_move(app):
                 return False
+            if (app, number) == _REFUSED and not screen.show_stale_backup(app):
+                return False
             if not screen.run_command(verb, f"app/{app}", shows_output=(app, number) == _SHOWN) or rehearsal.state_of(f"app/{app}") != state:
                 return False
             rehearsal.lab.ask("advance", seconds=run.WARM_UP_SECONDS)
         screen.finish_soak(app)
         if not screen.run_command("advance", f"app/{app}"):
             return False
-    return True
+    return screen.show_report()
 
 
 def main() -> int:

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 
 Facts = Mapping[str, Any]
-Feature = Literal["host", "service", "secret", "image", "backup"]  # `image`: a volume on Ceph
+Feature = Literal["host", "service", "secret", "image", "backup", "device"]  # `image`: a volume on Ceph
 #: The label with which the chart tells the workloads of a folder apart.
 CONTROLLER = "app.kubernetes.io/controller"
 APP = "lab.portkey.dev/app"
@@ -58,6 +58,7 @@ def features(facts: Facts, app: str) -> set[Feature]:
             out |= {"secret"} if part.get("secret") else set()
             out |= {"image"} if any(one.get("class") == "ceph-block" for one in volumes(part)) else set()
             out |= {"backup"} if part.get("backup") else set()
+            out |= {"device"} if part.get("device") else set()
     return out
 
 

@@ -14,7 +14,7 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.drain import Drain, RestartPod
 from portkey_migrate.machines.k3s.hosts import DisableK3s, JoinThrough, KeepK3sStopped, StartAllOfK3s, StartK3s, StopK3s
 from portkey_migrate.machines.nodes import Cordon, DeleteNode, KeepLabelsAndTaints, RemoveEtcdMember, RestoreLabelsAndTaints
-from portkey_migrate.machines.proxmox.devices import replace_efi_disk
+from portkey_migrate.machines.proxmox.efi_disks import replace_efi_disk
 from portkey_migrate.machines.proxmox.steps import CreateVm, DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
 from portkey_migrate.machines.talos import boards
 from portkey_migrate.machines.talos.corrections import CorrectConfig

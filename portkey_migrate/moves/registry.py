@@ -46,6 +46,7 @@ from portkey_migrate.apps.workloads import (
     start_obstacles,
     sysctls,
     token_reviews,
+    usb_node,
 )
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.errors import UnknownName
@@ -73,7 +74,7 @@ from portkey_migrate.machines import drain, nodes
 from portkey_migrate.machines.k3s import disks as k3s_disks
 from portkey_migrate.machines.k3s import etcd, hosts, local_data, reboots, served_hosts, virtual_address
 from portkey_migrate.machines.proxmox import checks as proxmox_checks
-from portkey_migrate.machines.proxmox import devices, restore, snapshots
+from portkey_migrate.machines.proxmox import efi_disks, restore, snapshots, usb
 from portkey_migrate.machines.proxmox import steps as proxmox_steps
 from portkey_migrate.machines.talos import checks as talos_checks
 from portkey_migrate.machines.talos import corrections, reachability
@@ -110,7 +111,7 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    after_start, secrets_checks, secrets_steps, health, later_settings, sealing_keys, token_reviews, temporary_values,
+    after_start, secrets_checks, secrets_steps, health, later_settings, sealing_keys, token_reviews, temporary_values, usb_node,
     charts_check, passwords, flux_folders, ownership, give_to_helm, platform_checks, platform_steps,
     start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
     # traffic
@@ -125,7 +126,7 @@ MODULES = (
     relocation_checks, backup_caches, cleanup, folders, passes, relocation_placeholders, restart, switch,
     # machines
     drain, k3s_disks, etcd, hosts, local_data, reboots, served_hosts, virtual_address, nodes,
-    proxmox_checks, devices, restore, snapshots, proxmox_steps,
+    proxmox_checks, efi_disks, restore, snapshots, usb, proxmox_steps,
     talos_checks, corrections, talos_disks, talos_installation, talos_options, reachability, talos_steps,
     # moves
     dry_runs, image_sources, pulls, mixed_machines,

@@ -50,14 +50,18 @@ class Answers:
         return assignment if present == apps else assign(cluster, replace(self.plan, apps=present))
 
     def search(self, search: Search) -> Search:
-        """The search with the owner's ways for volumes, disks, patches and roles. It prefers the owner's order."""
+        """The search with the owner's ways for volumes, disks, patches, roles and new VMs. It prefers the owner's order."""
         proposed = search.needs.plan
         apps = {name: self.plan.apps.get(name, app) for name, app in proposed.apps.items()}
         nodes = {name: replace(self.plan.nodes.get(name, node), becomes=node.becomes) for name, node in proposed.nodes.items()}
+        new = {name: node for name, node in self.plan.nodes.items() if node.new is not None and nodes}
+        workers = {*self.choices.workers, *(name for name, node in new.items() if node.becomes == "worker")}
+        nodes |= new
         plan = replace(proposed, apps=apps, nodes=nodes, leave_behind=self.plan.leave_behind, node_names=self.plan.node_names, home=self.plan.home)
         return replace(
             search,
-            needs=replace(search.needs, plan=plan, workers=frozenset(self.choices.workers)),
+            needs=replace(search.needs, plan=plan, workers=frozenset(workers)),
+            new_machines=[*new],
             machines=self._in_turn("node", search.machines),
             apps=self._in_turn("app", search.apps),
             first_apps=self._in_turn("app", search.first_apps),

@@ -22,6 +22,7 @@ from portkey_migrate.inspection.network.cluster_networks import networks_of_node
 from portkey_migrate.inspection.network.dhcp_servers import serves_dhcp
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.nodes.architectures import BuildReader
+from portkey_migrate.inspection.nodes.devices import nodes_with_nvidia
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.inspection.storage.nfs import share_of
 from portkey_migrate.inspection.storage.ways import LONGHORN, NFS, Ways
@@ -116,6 +117,12 @@ class Home:
     def converted(self) -> list[Machine]:
         """The machines that get Talos."""
         return [machine for machine in self.machines if machine.name not in self.retired] if self.converts_machines else []
+
+    @cached_property
+    def with_nvidia(self) -> list[Machine]:
+        """The converted machines that get the driver of NVIDIA. Talos has none for a board."""
+        names = nodes_with_nvidia(self.source.all("Node"), self.source.all("Pod"))
+        return [machine for machine in self.converted if machine.name in names and not (machine.board or machine.may_be_board)]
 
     @cached_property
     def local_data(self) -> list[LocalData]:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from itertools import pairwise
 from typing import Any
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
-from portkey_migrate.core.cluster.programs import running_programs
+from portkey_migrate.core.cluster.programs import Program, running_programs
 from portkey_migrate.core.cluster.workloads import is_on
 from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import escape_key, value_at
@@ -99,7 +99,17 @@ def _owners(context: Context, side: str) -> set[str]:
 def _arguments(context: Context, side: str, workload: Mapping[str, Any]) -> dict[str, str] | None:
     """The value of each flag of external-dns, also from its variables and defaults; None if the workload does not run it."""
     entries = live_entries(context, side, value_at(workload, "metadata.namespace") or "")
-    programs = [program for program in running_programs(value_at(workload, "spec.template.spec") or {}, entries) if "external-dns" in program.image]
+    return _flags(running_programs(value_at(workload, "spec.template.spec") or {}, entries))
+
+
+def policy_of(programs: Iterable[Program]) -> str:
+    """The policy of the external-dns among these programs; "" if there is none. With `sync`, it deletes the records of hosts that it lacks."""
+    policy = (_flags(programs) or {}).get(_POLICY, "")
+    return policy if policy in ("", "upsert-only", "create-only") else "sync"
+
+
+def _flags(all_programs: Iterable[Program]) -> dict[str, str] | None:
+    programs = [program for program in all_programs if "external-dns" in program.image]
     flags = {_OWNER: "default", _POLICY: "sync", _REGISTRY: "txt"}
     words = []
     for program in programs:

@@ -33,6 +33,7 @@ left-out:
   No workload is scaled or changed, so no deployer and no scaler has anything to correct: >
     flux-can-take-over flux-mounts-no-copied-folder flux-pause-is-tolerated gitops-pause-is-tolerated gitops-stays-paused
     k3s-does-not-deploy-the-app no-drift-before-release scalers-are-paused statefulsets-keep-their-claims target-gitops-is-paused
+  It carries no USB device: usb-device-can-be-mapped
   The old directory is never written to, and stays as the copy to return to: >
     backup-is-fresh backup-is-real backup-keeps-three vm-snapshot-exists vm-snapshot-is-fresh soak-is-over
   The same ReplicationSource goes on with the same repository: restic-has-one-writer target-backup-is-real target-repository-is-its-own

@@ -115,6 +115,8 @@ def _left_out(request: RehearsalRequest, facts: Mapping[str, Any], plan: Plan) -
     left_out = subjects.left_out(facts, plan.apps if run.moves_machines(request.subject) else ()) | subjects.apps_with_disks(plan)
     if GIT_TAKES_OVER in plan.tasks and not request.subject.startswith("app/"):
         left_out[f"task/{GIT_TAKES_OVER}"] = "the lab does not have your Git repository"
+    if subjects.is_own_home(facts):
+        left_out |= {f"node/{name}": "the lab does not create your new VMs" for name, node in plan.nodes.items() if node.new is not None}
     return subjects.relocations_without_app(plan, _simulated_apps(facts, left_out)) | left_out
 
 

@@ -13,7 +13,7 @@ from portkey_migrate.core.model import App, Node, Observation, Plan, Ref
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.machines.proxmox.checks import privileges_for
-from portkey_migrate.machines.proxmox.devices import MapUsbDevice
+from portkey_migrate.machines.proxmox.usb import MapUsbDevice
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.checks.permissions import calls_of
 from portkey_migrate.systems.local.real import RealClock

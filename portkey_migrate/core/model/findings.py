@@ -94,6 +94,8 @@ FINDINGS: dict[str, Row] = {
     "vlan-filter": Risk(7, "a VLAN whose traffic Cilium drops", ""),
     "component": Risk(7, "a workload of the platform that needs a directory, a node or an image that Talos lacks", "workload"),
     "missing": Risk(7, "an object of K3s that Talos lacks without a reason", "object"),
+    "backup-before-conversion": Risk(7, "an overdue backup of VolSync when a node is converted", "PVC"),
+    "snapshot-before-downtime": Risk(7, "a VM whose snapshot is missing when an app stops, although it was not at its preparation", None),
     "pool-overlap": Risk(7, "a load balancer pool that contains a VIP, or the IP address of a node, a gateway or a Service of K3s", "address"),
 }
 

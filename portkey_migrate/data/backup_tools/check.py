@@ -4,28 +4,31 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
+from operator import attrgetter
 from typing import Any
 
 from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import is_default_class
+from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.findings import judged, report
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import AppInventory, Ref, value_at
+from portkey_migrate.core.model import AppInventory, Node, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.findings import Finding
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn, worst_of
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import HOUR, MINUTE, listed, shell_line
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL, ONLY_READ, coverage_by_claim, unread_kinds
-from portkey_migrate.data.backup_tools.volsync import coverage_by
+from portkey_migrate.data.backup_tools.volsync import coverage_by, scheduled_coverage_by
 from portkey_migrate.data.backups import of_each_backup
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, read_cluster
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _NONE_FOUND = f"no backup by {ANY_TOOL} was found"
@@ -42,6 +45,8 @@ _BACK_UP = FileEdit("back up its data, because a move does not replace that: doc
 )
 def backup_is_fresh(context: Context) -> CheckResult:
     """The newest good backup of each volume, by VolSync, Longhorn or Velero, is so recent that at most one scheduled run was missed since."""
+    if context.node is not None:
+        return _before_conversion(context, context.node)
     inventory = inventory_of(context)
     results = [_of_volsync(context)] if inventory.backups else []
     sources = (context.get(Ref("source", "ReplicationSource", *name.split("/"))).object for name in inventory.backups)
@@ -59,20 +64,48 @@ def _places_with_data(inventory: AppInventory) -> Iterator[str]:
         yield from (f"{database.namespace}/{claim}" for claim in database.claims)
 
 
+def _before_conversion(context: Context, node: Node) -> CheckResult:
+    """The scheduled backups of VolSync for all PVCs that K3s still uses. Each of them can be on a Pod that the drain moves."""
+    running = (pod for pod in context.list("source", "Pod") if not is_finished(pod))
+    used: set[str] = set()
+    for pod in running:
+        used.update(f"{ObjectMeta(pod).namespace}/{claim}" for claim in claims_of(pod))
+    coverages = [] if node.new is not None else map(scheduled_coverage_by, _replication_sources(context))
+    scheduled = [coverage for coverage in coverages if any(coverage.schedules) and coverage.claim in used and coverage.last]
+    if not scheduled:
+        return skip("no PVC of K3s needs a backup of VolSync for this", cluster="source")
+    if overdue := [coverage for coverage in scheduled if not coverage.is_fresh(context.now())]:
+        ages = (f"{coverage.claim} {_values(context, coverage)['value']}{_failing(coverage)}" for coverage in overdue)
+        what = f"VolSync's last backup is too old: {listed(list(ages))}"
+        claims = [coverage.claim for coverage in overdue]
+        return report(context, "backup-before-conversion", claims, what, _look_at_movers(context, claims[0].partition("/")[0]), cluster="source")
+    values = _values(context, min(scheduled, key=attrgetter("last")))
+    return ok(f"VolSync's backups are fresh, the oldest is {values['value']} old", **values, cluster="source")
+
+
+def _replication_sources(context: Context) -> Sequence[Object]:
+    try:
+        return context.list("source", "ReplicationSource")
+    except NotServed:
+        return ()
+
+
+def _look_at_movers(context: Context, namespace: str) -> Fix:
+    return Fix("see the log of its mover Pod, and its status", KUBECTL.line(context, "source", namespace, "get", "replicationsource", "-o", "yaml"))
+
+
 @of_each_backup
 def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
     """The move takes a backup with each ReplicationSource, so no other tool makes up for one that fails."""
     coverage = coverage_by(source)
     values = _values(context, coverage)
-    fix = Fix(
-        "see the log of its mover Pod, and its status", KUBECTL.line(context, ref.system, ref.namespace, "get", "replicationsource", "-o", "yaml")
-    )
+    fix = _look_at_movers(context, ref.namespace)
     if value_at(source, "spec.paused"):
         return block(f"ReplicationSource {ref.name} is paused, so it would not make the backup of the move", "remove `paused` from it", **values)
     if coverage.last is None:
         return block(f"no backup has finished yet{_failing(coverage)}", fix, **values)
     if coverage.is_fresh(context.now()):
-        return ok(f"{values['value']} old, limit {values['threshold']}", **values)
+        return ok(f"VolSync's last backup is {values['value']} old (limit {values['threshold']})", **values)
     what = f"the newest backup is {values['value']} old (limit {values['threshold']}, schedule {values['schedule'] or 'none'}){_failing(coverage)}"
     return report(context, "volsync-backup", [coverage.claim], what, fix, **values)
 

@@ -17,10 +17,14 @@ def coverage_by(source: Object) -> Coverage:
     return Coverage("VolSync", claim, time_at(source, "status.lastSyncTime"), schedules, failing_job=failing)
 
 
+def scheduled_coverage_by(source: Object) -> Coverage:
+    """It has no schedule if no backup follows by itself."""
+    is_stopped = value_at(source, "spec.paused") or value_at(source, "spec.trigger.manual")  # facts/volsync#manual-trigger
+    return replace(coverage_by(source), schedules=()) if is_stopped else coverage_by(source)
+
+
 def _coverage(cluster: ClusterObjects) -> Iterator[Coverage]:
-    for source in cluster.list("ReplicationSource"):
-        is_stopped = value_at(source, "spec.paused") or value_at(source, "spec.trigger.manual")  # facts/volsync#manual-trigger
-        yield replace(coverage_by(source), schedules=()) if is_stopped else coverage_by(source)
+    return map(scheduled_coverage_by, cluster.list("ReplicationSource"))
 
 
 VOLSYNC = Tool(("ReplicationSource",), _coverage)

@@ -15,6 +15,8 @@ _LOGIN = r"authelia|authentik|keycloak|kanidm|zitadel|ldap|pocket-id|oauth2-prox
 _PASSWORDS = r"vaultwarden|bitwarden|passbolt|psono|1password|onepassword|openbao|\b(vault|passwords)\b"
 _AUTOMATION = r"home-?(assistant|automation|bridge)|openhab|domoticz|iobroker|node-?red|zigbee|zwave|deconz|mosquitto|emqx|mqtt|matter-server"
 _ESSENTIAL = re.compile(f"{VPN}|{_DNS}|{_LOGIN}|{_PASSWORDS}|{_AUTOMATION}")
+_CRITICAL = re.compile(f"{_PASSWORDS}|{_AUTOMATION}")
+_STAGES = {2: re.compile(r"zigbee|zwave|deconz|matter-server|2mqtt"), 1: re.compile(r"mosquitto|emqx|mqtt"), 3: re.compile(_AUTOMATION)}
 _DNS_PORT = 53
 #: Of DNS, DHCP, IPsec, OpenVPN, MQTT and WireGuard.
 _PORTS = {53, 67, 500, 1194, 1883, 51820}
@@ -24,8 +26,25 @@ def is_essential(app: AssignedApp, assignment: Assignment) -> bool:
     for key in app.of_kind("Service"):
         if any(port["port"] in _PORTS for port in value_at(assignment.objects[key], "spec.ports") or ()):
             return True
-    images = [image_name(program.image) for program in assignment.programs_of(*app.workloads) if program.keeps_running]
-    return any(map(_ESSENTIAL.search, [app.name, *images]))
+    return any(map(_ESSENTIAL.search, _names_of(app, assignment)))
+
+
+def is_critical(app: AssignedApp, assignment: Assignment) -> bool:
+    """Whether an app keeps passwords or automates the home. Its owner moves it when all others have shown that Talos works."""
+    return any(map(_CRITICAL.search, _names_of(app, assignment)))
+
+
+def stage_in_automation(app: AssignedApp, assignment: Assignment) -> int:
+    """1 for an MQTT broker, 2 for a bridge to radio devices, 3 for another program of home automation, else 0. Each uses the stages before it.
+
+    Most of them name their broker only in a file on their volume.
+    """
+    names = _names_of(app, assignment)
+    return next((stage for stage, pattern in _STAGES.items() if any(map(pattern.search, names))), 0)
+
+
+def _names_of(app: AssignedApp, assignment: Assignment) -> list[str]:
+    return [app.name, *(image_name(program.image) for program in assignment.programs_of(*app.workloads) if program.keeps_running)]
 
 
 def serves_dns_at_its_node(app: AssignedApp, assignment: Assignment) -> bool:

@@ -68,6 +68,7 @@ ENDPOINTS: tuple[Endpoint, ...] = (
     Endpoint("GET", "/version", {}, (), "version"),
     Endpoint("GET", "/access/permissions", _params("string", "path userid"), (), "permissions"),
     Endpoint("GET", "/cluster/resources", {"type": Param("string", format="vm|storage|node|sdn")}, (), "resources"),
+    Endpoint("GET", "/cluster/mapping/usb", {}, (), "usb_mappings"),
     Endpoint("GET", "/nodes/{node}/status", {}, (), "node_status"),
     Endpoint("GET", "/storage", {}, (), "storage_list"),
     Endpoint("GET", _STORAGE + "/{storage}/status", {}, (), "storage_status"),

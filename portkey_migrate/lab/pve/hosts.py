@@ -113,11 +113,17 @@ class Reads:
             raise PveError(500, f"storage '{names['storage']}' does not exist")
         return storage
 
+    def _usb_mappings(self, *_: Any) -> Any:
+        devices = self.world.usb.devices if "Mapping.Use" in self.privileges else {}
+        return [{"id": name, "map": [f"id={device.id},node={host}" for host in device.mapped]} for name, device in devices.items() if device.mapped]
+
     def _storage_list(self, *_: Any) -> Any:
         types = {name: storage.type for host in self.hosts.values() for name, storage in host.storages.items()}
         return [{"storage": name, "type": type_} for name, type_ in types.items() if not self.privileges.isdisjoint(PRIVILEGES["/storage"])]
 
     def _storage_status(self, _: Any, names: Mapping[str, str], *__: Any) -> Any:
+        if names["storage"] not in self.hosts[names["node"]].storages:
+            raise PveError(400, "Parameter verification failed.", {"storage": "No such storage."})
         return self._storage(names).status()
 
     def _storage_content(self, _: Any, names: Mapping[str, str], parameters: Values, ___: Any) -> Any:
@@ -138,10 +144,10 @@ class Reads:
         return {**dict(vms.typed(config)), **_if_set(parent=vm.parent, lock=vm.lock), "digest": vm.digest}
 
     def _feature(self, vm: Vm, _: Any, parameters: Values, __: Any) -> Any:
-        """LVM without a thin pool cannot take snapshots."""
-        names = {value.partition(":")[0] for key, value in vm.config.items() if vms.is_drive(key) and not vms.is_cdrom(value)}
-        is_thick = any(storage.type == "lvm" for name, storage in self.hosts[vm.node].storages.items() if name in names)
-        return {"hasFeature": int(parameters["feature"] != "snapshot" or not is_thick), "nodes": [vm.node]}
+        storages = self.hosts[vm.node].storages
+        files = (vms.drive_file(value) for key, value in vm.config.items() if vms.is_drive(key) and not vms.is_cdrom(value))
+        has_snapshots = all(storages[file.partition(":")[0]].can_snapshot(file) for file in files)
+        return {"hasFeature": int(parameters["feature"] != "snapshot" or has_snapshots), "nodes": [vm.node]}
 
     def _snapshots(self, vm: Vm, *_: Any) -> Any:
         out: list[dict[str, Any]] = []
@@ -206,6 +212,16 @@ class UsbDevices:
             return False
         passed = [value.partition(",")[0] for key, value in vm.config.items() if re.fullmatch(r"usb\d+", key)]
         return f"host={device.id}" in passed or (f"mapping={name}" in passed and vm.node in device.mapped)
+
+    def fault_of(self, line: str, host: str) -> str:
+        """Why a VM on this host cannot get the device of a line `usbN`; "" if it can. A device that is passed by its ID may be missing."""
+        name = line.partition("mapping=")[2].partition(",")[0]
+        device = self.devices.get(name)
+        if not name:
+            return ""
+        if device is None or host not in device.mapped:
+            return f"USB device mapping not found for '{name}'"
+        return "" if device.host == host else f"USB Mapping invalid (hardware probably changed): usb device '{device.id}' not found"
 
     def plug(self, name: str, host: str) -> None:
         """Somebody carries the device to another host."""

@@ -13,6 +13,7 @@ import json
 import shlex
 import uuid
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 from portkey_migrate.lab.api.message import Request, Response
@@ -80,6 +81,8 @@ class Pve(Reads):
                 raise PveError(400, "Parameter verification failed.", {"delete": f"unknown option '{key}'"})
         vms.check_privileges(deleted, vm.expected, vm.vmid, self.privileges)
         vms.check_privileges(changes, changes, vm.vmid, self.privileges)
+        if any(vms.is_drive(key) and vms.drive_file(value) == "cdrom" for key, value in changes.items()):
+            raise PveError(403, "Permission check failed (/, Sys.Console)")
         if parameters.get("digest", vm.digest) != vm.digest:
             raise PveError(500, "checksum mismatch (file change by other user?)")
         if vm.lock:
@@ -101,7 +104,10 @@ class Pve(Reads):
 
     def finish_update(self, vm: Vm, changes: dict[str, str], deleted: list[str], force: bool) -> None:  # noqa: FBT001 (an event's arguments are a tuple)
         vms.update(vm, self.hosts[vm.node].storages, changes, deleted, self._new_mac(), force=force)
+        faults = vms.hot_plug(vm, [*changes, *deleted], partial(self.world.usb.fault_of, host=vm.node))
         self.world.usb.wake_pods()
+        if faults:
+            raise PveError(400, "Parameter verification failed.", {key: f"hotplug problem - {fault}" for key, fault in faults.items()})
 
     def _new_mac(self) -> str:
         """Drawn for each change, so that a repeated request does not shift later ones."""
@@ -170,6 +176,8 @@ class Pve(Reads):
         host, storages = self.hosts[vm.node], self.hosts[vm.node].storages
         vms.apply_pending(vm)
         for key, value in vm.config.items():
+            if key.startswith("usb") and (fault := self.world.usb.fault_of(value, vm.node)):
+                raise PveError(500, fault)
             file = vms.drive_file(value)
             storage = storages.get(file.partition(":")[0]) if vms.is_drive(key) and file != "none" and not file.endswith("-cloudinit") else None
             if storage is not None and file not in (*storage.volumes, *storage.isos):

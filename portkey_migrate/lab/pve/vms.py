@@ -10,7 +10,7 @@ import copy
 import hashlib
 import json
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -48,11 +48,16 @@ class Storage:
     def free(self) -> float:
         return self.gib - self.used_by_others - sum(one.disk.gib for one in self.volumes.values())
 
-    def allocate(self, vmid: int, gib: int) -> Volume:
+    def can_snapshot(self, volume: str) -> bool:
+        """Neither LVM without a thin pool nor a raw file can."""
+        return self.type != "lvm" and not volume.endswith(".raw")
+
+    def allocate(self, vmid: int, gib: int, disk_format: str = "raw") -> Volume:
         """Creates an empty disk under the first free name. Raises `PveError` without room."""
         if gib > self.free:
             raise PveError(500, f"not enough free space ({int(self.free * GIB / 1024)} < {gib * GIB // 1024})")
-        names = (f"{self.name}:vm-{vmid}-disk-{n}" for n in range(1000))
+        pattern = "{0}/vm-{0}-disk-{1}.{2}" if self.type in ("dir", "nfs") else "vm-{0}-disk-{1}"
+        names = (f"{self.name}:{pattern.format(vmid, n, disk_format)}" for n in range(1000))
         name = next(one for one in names if one not in self.volumes)
         volume = self.volumes[name] = Volume(vmid, Disk(name, gib))
         return volume
@@ -194,6 +199,8 @@ def update(
             vm.pending["boot"] = _printed_order(order)
         if key.startswith("unused"):
             _destroy(vm, storages, key, drive_file(value))
+        elif key not in vm.config:
+            del vm.pending[key]
         else:
             vm.pending[key] = None
     for key, value in changes.items():
@@ -221,7 +228,7 @@ def _check_removal(vm: Vm, key: str, value: str, *, force: bool) -> None:
 def _apply_at_once(vm: Vm) -> None:
     """The changes that do not wait until the VM is off."""
     for key in list(vm.pending):
-        if key in _APPLIED_AT_ONCE or _is_media_change(vm, key) or _is_usb_change(vm, key):
+        if key in _APPLIED_AT_ONCE or _is_media_change(vm, key):
             _apply(vm, key, vm.pending.pop(key))
 
 
@@ -252,11 +259,12 @@ def _drive(vm: Vm, storages: Mapping[str, Storage], value: str) -> str:
     storage = storages.get(storage_name)
     if storage is None:
         raise PveError(500, f"storage '{storage_name}' does not exist")
-    options = [one for one in options if not one.startswith("size=")]
+    disk_format = "qcow2" if "format=qcow2" in options else "raw"
+    options = [one for one in options if not one.startswith(("size=", "format="))]
     if volume_name == "cloudinit":
         return f"{storage_name}:vm-{vm.vmid}-cloudinit,media=cdrom,size=4M"
     if volume_name.isdigit():
-        volume = storage.allocate(vm.vmid, int(volume_name))
+        volume = storage.allocate(vm.vmid, int(volume_name), disk_format)
         file, size = volume.disk.volume, volume.disk.gib
     elif file in storage.volumes:
         size = storage.volumes[file].disk.gib
@@ -277,9 +285,14 @@ def _is_media_change(vm: Vm, key: str) -> bool:
     return is_drive(key) and is_cdrom(vm.config.get(key, "")) and new is not None and is_cdrom(new)
 
 
-def _is_usb_change(vm: Vm, key: str) -> bool:
-    """USB devices can be plugged into a running Linux guest (facts/proxmox#usb-devices)."""
-    return key.startswith("usb") and vm.config.get("ostype") == "l26" and "usb" in vm.config.get("hotplug", "network,disk,usb").split(",")
+def hot_plug(vm: Vm, keys: Iterable[str], fault_of: Callable[[str], str]) -> dict[str, str]:
+    """Plugs USB devices into a running Linux guest, or removes them. A line with a fault stays pending (facts/proxmox#usb-devices)."""
+    if vm.config.get("ostype") != "l26" or "usb" not in vm.config.get("hotplug", "network,disk,usb").split(","):
+        return {}
+    faults = {key: fault_of(vm.pending[key] or "") for key in keys if key.startswith("usb") and key in vm.pending}
+    for key in (key for key, fault in faults.items() if not fault):
+        _apply(vm, key, vm.pending.pop(key))
+    return {key: fault for key, fault in faults.items() if fault}
 
 
 def apply_pending(vm: Vm) -> None:

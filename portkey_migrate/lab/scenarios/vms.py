@@ -115,6 +115,13 @@ def other_vm(world: Simulation, _app: str) -> None:
         world.store.patch("source", "Node", "", node["metadata"]["name"], patch, INITIAL_WRITER)
 
 
+@scenario(needs=("device",))
+def usb_mapping_missing(world: Simulation, _app: str) -> None:
+    """The resource mapping of the USB stick lists only the host into which it is plugged."""
+    for device in world.usb.devices.values():
+        device.mapped = [device.host]
+
+
 @scenario(passes=True)
 def stick_not_plugged(world: Simulation, _app: str) -> None:
     """The operator forgets to plug the USB stick into the new host.

@@ -12,7 +12,7 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.model.tasks import FREE_K3S_DISKS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.text import shell_line, shell_word
-from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
+from portkey_migrate.machines.proxmox.efi_disks import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import DropOldSnapshot
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 

@@ -14,13 +14,22 @@ from typing import Any, ClassVar, NamedTuple
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Change, Fields, MachineSettings, Node, NodeInventory, Observation, Ref, split_path
+from portkey_migrate.core.model import Change, Fields, MachineSettings, Node, NodeInventory, Observation, Ref, split_path, value_at
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.machines.talos.discovery import prefixed_address
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
-from portkey_migrate.systems.proxmox.vm_configuration import KEPT_BECAUSE, REMOVED_VOLUME, boot_order, card_number, drives, free_key, system_disk
+from portkey_migrate.systems.proxmox.vm_configuration import (
+    KEPT_BECAUSE,
+    REMOVED_VOLUME,
+    as_written,
+    boot_order,
+    card_number,
+    drives,
+    free_key,
+    system_disk,
+)
 from portkey_migrate.systems.talos.documents import has_guest_agent
 from portkey_migrate.systems.talos.network import main_card
 
@@ -41,6 +50,10 @@ class VmStep(Step):
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, self.object_kind, "", str(self.vm))
+
+    def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
+        """An earlier release has recorded a drive in the spelling of its owner, which Proxmox does not keep."""
+        return replace(undo, after=undo.after and {path: _as_written(path, value) for path, value in undo.after.items()})
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         watch, ends = Ref(SYSTEM, change.ref.kind, "", ""), "Proxmox to finish its task"
@@ -121,7 +134,7 @@ class AttachNewDisk(VmStep):
 
     def sent_only(self, context: Context) -> Fields:
         config = _config(context.get(self.ref(context)), self.vm)
-        return {f"config.{free_key(config, 'scsi')}": _new_disk(_settings(context), context.key)}
+        return {f"config.{free_key(config, 'scsi')}": _new_disk(context)}
 
     def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
         if undo.compare(observed) != "before":
@@ -176,7 +189,26 @@ class DeleteK3sDisk(Step):
 # ---- what Talos needs ----
 
 
-class InsertIso(VmStep):
+class _ChangeMedium(VmStep):
+    """Its undo leaves the drive empty if Proxmox would refuse the earlier medium, so that the K3s disk returns in any case.
+
+    The owner can have deleted an ISO that no VM uses any more, and the drive of the host needs `Sys.Console` (facts/proxmox#cd-drives).
+    """
+
+    def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
+        undo = super().undo_to_send(undo, observed, context)
+        lost = [path for path, value in (undo.after or {}).items() if "media=cdrom" in str(value) and not self._can_insert(value, context)]
+        undo = replace(undo, after={**(undo.after or {}), **dict.fromkeys(lost, _EMPTY_DRIVE)})
+        emptied = [path for path in undo.before or () if value_at(observed.object, path) == _EMPTY_DRIVE]
+        return replace(undo, before={**(undo.before or {}), **dict.fromkeys(emptied, _EMPTY_DRIVE)})
+
+    def _can_insert(self, line: str, context: Context) -> bool:
+        volume = line.partition(",")[0]
+        proxmox = proxmox_of(context)
+        return volume == "none" or (":" in volume and proxmox.has_iso(proxmox.vm(self.vm)["host"], volume))
+
+
+class InsertIso(_ChangeMedium):
     """Inserts the Talos ISO into the CD drive, or into a new one."""
 
     kind = "insert-iso"
@@ -190,7 +222,7 @@ class InsertIso(VmStep):
         return {f"config.{drive}": f"{_settings(context).iso},media=cdrom", **boot}
 
 
-class EjectIso(VmStep):
+class EjectIso(_ChangeMedium):
     """Ejects the Talos ISO. With it, an installed Talos would not boot if its disk came second."""
 
     kind = "eject-iso"
@@ -250,7 +282,7 @@ class CreateVm(VmStep):
             "config.ostype": "l26",
         }
         devices = {
-            "config.scsi0": _new_disk(settings, context.key),
+            "config.scsi0": _new_disk(context),
             "config.ide2": f"{settings.iso},media=cdrom",
             "config.ide0": f"{settings.storage}:cloudinit",
             "config.boot": _order(["scsi0", "ide2"]),
@@ -305,8 +337,18 @@ def _new(context: Context) -> Mapping[str, Any]:
     return node.new
 
 
-def _new_disk(settings: MachineSettings, serial: str) -> str:
-    return f"{settings.storage}:{settings.disk},discard=on,serial={serial},ssd=1"
+def _new_disk(context: Context) -> str:
+    return new_volume(context, _settings(context).disk, f"discard=on,serial={context.key},ssd=1")
+
+
+def new_volume(context: Context, gib: int, options: str) -> str:
+    """The line that creates a volume on the storage of the plan, in a format that can have snapshots."""
+    storage = _settings(context).storage
+    return f"{storage}:{gib},{'format=qcow2,' if proxmox_of(context).stores_files(storage) else ''}{options}"
+
+
+def _as_written(path: str, value: Any) -> Any:
+    return as_written(split_path(path)[-1], value) if path.startswith("config.") and isinstance(value, str) else value
 
 
 class CreatedDisk(NamedTuple):

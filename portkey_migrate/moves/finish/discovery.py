@@ -31,7 +31,7 @@ from portkey_migrate.data.relocation.folders import MakeOwnNamespace
 from portkey_migrate.data.volumes.retention import OWN_POLICY, RestorePolicy, has_its_claim
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.journal.rows import Row
-from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
+from portkey_migrate.machines.proxmox.efi_disks import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 from portkey_migrate.machines.talos.discovery import running_control_planes
 from portkey_migrate.moves.recipes.leftovers import EMPTY_NAMESPACE, KEPT_FILES, other_contents

@@ -24,7 +24,7 @@ from portkey_migrate.data.discovery import Mount, list_mounts, pod_specs
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.nodes.architectures import Builds, lacking_images
-from portkey_migrate.inspection.nodes.devices import has_portable_device
+from portkey_migrate.inspection.nodes.devices import NVIDIA_LABEL, fixed_devices, has_device, has_portable_device, nodes_with_nvidia
 from portkey_migrate.inspection.nodes.k3s_servers import is_server, own_taints
 from portkey_migrate.inspection.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
@@ -105,12 +105,20 @@ class Needs:
             spec["unschedulable"] = False
         if Change(Remedy.RAISE_MAX_PODS) in self.assumed:
             offers["pods"] = max(quantity(offers.get("pods")), most_on_k3s(node))
-        return {**node, "spec": spec, "status": {**(node.get("status") or {}), "allocatable": offers}}
+        labels = {**ObjectMeta(node).labels, **({NVIDIA_LABEL: "true"} if name in self._with_nvidia else {})}
+        status = {**(node.get("status") or {}), "allocatable": offers}
+        return {**node, "metadata": {**node["metadata"], "labels": labels}, "spec": spec, "status": status}
+
+    @cached_property
+    def _with_nvidia(self) -> set[str]:
+        """If no node of K3s shows such a GPU, each one can have it."""
+        nodes = self.assignment.index.list("source", "Node")
+        return nodes_with_nvidia(nodes, self.assignment.index.list("source", "Pod")) or {ObjectMeta(node).name for node in nodes}
 
     @cached_property
     def taints(self) -> Mapping[str, Sequence[Mapping[str, str]]]:
         """By machine: the taints that keep Pods off it, on K3s or else on Talos."""
-        nodes = {**self._talos_nodes, **self.k3s_nodes}
+        nodes = {**self.talos_nodes, **self.k3s_nodes}
         return {name: [taint for taint in own_taints(node) if not tolerates({}, taint)] for name, node in nodes.items()}
 
     @cached_property
@@ -121,7 +129,7 @@ class Needs:
     def too_small(self) -> frozenset[str]:
         """The machines whose memory cannot hold a control plane, such as a Raspberry Pi 3."""
         needed = _SYSTEM["memory"] + CONTROL_PLANE["memory"]
-        return frozenset(name for name, node in self._talos_nodes.items() if 0 < quantity(value_at(node, "status.allocatable.memory")) < needed)
+        return frozenset(name for name, node in self.talos_nodes.items() if 0 < quantity(value_at(node, "status.allocatable.memory")) < needed)
 
     @cached_property
     def only_workers(self) -> frozenset[str]:
@@ -137,7 +145,7 @@ class Needs:
         return self.not_ready | {name for name, node in self.k3s_nodes.items() if value_at(node, "spec.unschedulable")}
 
     @cached_property
-    def _talos_nodes(self) -> Mapping[str, Object]:
+    def talos_nodes(self) -> Mapping[str, Object]:
         planned = {name: self._as_talos(node) for name, node in self.plan.nodes.items()}
         return planned | {ObjectMeta(place.node).name: place.node for place in self.joined}
 
@@ -161,7 +169,7 @@ class Needs:
     def talos(self) -> Mapping[str, Resources]:
         """The same for each machine that Talos has or gets, as a worker. ServiceLB ends with K3s."""
         free = {ObjectMeta(place.node).name: place.free for place in self.joined}
-        for name, node in self._talos_nodes.items():
+        for name, node in self.talos_nodes.items():
             like = name if name in self.k3s_nodes else next(iter(self.k3s_nodes), "")
             fixed = (pod for pod in self._fixed_on(like) if not ObjectMeta(pod).name.startswith("svclb-"))
             free.setdefault(name, without(Place.of(node, fixed).free, _SYSTEM))
@@ -175,7 +183,7 @@ class Needs:
     @cached_property
     def open_machines(self) -> tuple[frozenset[str], frozenset[str]]:
         """The machines of K3s and of Talos that take a Pod without tolerations."""
-        return _allowed({}, self.k3s_nodes.items()) - self.unusable, _allowed({}, self._talos_nodes.items())
+        return _allowed({}, self.k3s_nodes.items()) - self.unusable, _allowed({}, self.talos_nodes.items())
 
     # ---- Pods ----
 
@@ -234,7 +242,7 @@ class Needs:
         platform = [key for key in workloads if key in self.assignment.platform and not self.joined]
         pods = ((key, pod) for key in platform for pod in self._pods_of(key) if all(is_selected(pod, node) for node in self.k3s_nodes.values()))
         free = ((key, {"spec": {**pod["spec"], "nodeSelector": {}, "affinity": {}}}) for key, pod in pods)  # Talos has other labels for roles
-        nodes = self._talos_nodes
+        nodes = self.talos_nodes
         on_talos = [Pod(key, _common(requests_of(pod)), _allowed(pod, nodes.items()), repelled=_repelled(pod, nodes)) for key, pod in free]
         return AppNeeds([*self._on_k3s(workloads)], on_talos)
 
@@ -283,15 +291,15 @@ class Needs:
                 mounted = _mounts(workload, pod)
                 requests = {**(requests_of(pod) if pods else {}), DISK: sum(sizes.pop(name, 0.0) for name in mounted)}
                 with_disks = (machine for found in on_disks if found.name in mounted for machine in found.machines)
-                machines = _allowed(pod, self._talos_nodes.items())
+                machines = _allowed(pod, self.talos_nodes.items())
                 if gets_disks := [{name} for old in with_disks if (name := old if self.plan.moves_at_once else self.plan.node_names.get(old))]:
                     placed = Pod(workload, requests, machines.intersection(*gets_disks))
                 elif app.usb or (app.while_stopped and has_portable_device(pod["spec"], self.assignment.index.entries(workload.namespace))):
                     # A person brings its device to a machine, which gets the labels with it, but not another name.
-                    placed = Pod(workload, _common(requests), frozenset(app.usb[:1] or named_nodes(pod["spec"]) or self._talos_nodes))
+                    placed = Pod(workload, _common(requests), frozenset(app.usb[:1] or named_nodes(pod["spec"]) or self.talos_nodes))
                 else:
                     placed = Pod(workload, requests, machines, is_apart=_avoids_its_like(pod))
-                yield self._with_images(placed._replace(mounts=mounted), pod, self._talos_nodes)
+                yield self._with_images(placed._replace(mounts=mounted), pod, self.talos_nodes)
 
     @cached_property
     def _on_machines(self) -> Sequence[Data]:
@@ -312,9 +320,9 @@ class Needs:
 
 
 def _allowed(pod: Object, nodes: Iterable[tuple[str, Object]]) -> frozenset[str]:
-    devices = [key for key, amount in requests_of(pod).items() if amount and key not in COMMON]
+    devices = fixed_devices(pod.get("spec") or {})
     fitting = ((name, node) for name, node in nodes if is_selected(pod, node) and all(tolerates(pod, taint) for taint in own_taints(node)))
-    return frozenset(name for name, node in fitting if all(quantity((value_at(node, "status.allocatable") or {}).get(key)) for key in devices))
+    return frozenset(name for name, node in fitting if all(has_device(node, device) for device in devices))
 
 
 def _repelled(pod: Object, nodes: Mapping[str, Object]) -> frozenset[str]:

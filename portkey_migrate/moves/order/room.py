@@ -16,6 +16,7 @@ from portkey_migrate.core.model.relocation import Destination
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import has_prefix
+from portkey_migrate.inspection.nodes.devices import NVIDIA_RUNTIME, fixed_devices, has_device
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS, Data
 from portkey_migrate.inspection.nodes.on_talos import named_nodes
 from portkey_migrate.inspection.nodes.placement import Resources, lacking, requests_of, without
@@ -273,11 +274,19 @@ class Room:
             return
         for pod in self.needs.apps[app].on_talos:
             if self.talos.free and pod.machines.isdisjoint(self.talos.free):
-                raise self._lacks_machine(app, pod)
+                raise self._lacks_device(app, pod) or self._lacks_machine(app, pod)
         self.prepare(app)
         self.k3s.remove((_COPIES, app))
         self.talos.remove((_COPIES, app))
         self.talos.add((PODS, app), self.needs.apps[app].on_talos)
+
+    def _lacks_device(self, app: str, pod: Pod) -> ObstacleError | None:
+        """No other name or label makes up for a device."""
+        nodes = [self.needs.talos_nodes[name] for name in self.talos.free]
+        devices = chain.from_iterable(fixed_devices(pods.spec) for pods in self.needs.assignment.pods_of(pod.workload))
+        missing = [_name_of(device) for device in devices if not any(has_device(node, device) for node in nodes)]
+        what = f"{app} needs {listed(missing)}, which no node of Talos has at this point"
+        return ObstacleError(what, REPLAN, "put the device into another machine", AT_ONCE, cause="devices") if missing else None
 
     def _lacks_machine(self, app: str, pod: Pod) -> ObstacleError:
         if self.talos.repelling(pod):
@@ -317,6 +326,10 @@ class Room:
         self.talos.remove((_RELAYS, app))
         self.longhorn = self.longhorn.after_commit(app)
         self.uncommitted -= {app}
+
+
+def _name_of(device: str) -> str:
+    return f"the runtime class {device}" if device == NVIDIA_RUNTIME else device
 
 
 def _of_replicas(replicas: Collection[str] | None) -> str:

@@ -15,6 +15,7 @@ from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.platform.installation import downloads
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.workloads.scaling import scale
+from portkey_migrate.apps.workloads.usb_node import select_usb_node
 from portkey_migrate.core.cluster.names import FENCE
 from portkey_migrate.core.items import Check, Confirm, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory, Task
@@ -23,7 +24,7 @@ from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.exports.steps import ExportObjects
-from portkey_migrate.machines.proxmox.devices import MapUsbDevice
+from portkey_migrate.machines.proxmox.usb import carry_to_k3s, carry_to_talos
 from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced, fenced_for_calls
 from portkey_migrate.moves.evening.dry_runs import MakeBaselineNamespace
 from portkey_migrate.moves.evening.pulls import ask_registries, try_pulls
@@ -32,7 +33,6 @@ from portkey_migrate.moves.recipes.stop_and_start import (
     OUTAGE_STATES,
     SOURCE_HAS_ENDED,
     back_up,
-    by_hand,
     count_and_dump,
     give_to_deployer,
     keeps_claims,
@@ -131,8 +131,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "transferred": [*volumes.export(inventory, "last"), *snapshot_of_files(app, inventory)],
         "started": [
             *volumes.bring_disks(inventory, "target"),
-            *by_hand(app, "talos"),
-            *([MapUsbDevice(*app.usb)] if app.usb else []),
+            *carry_to_talos(app),
             *map(MakeNamespace, inventory.target_namespaces),
             *prepare_fence("target", inventory, closed=True),
             *(Fence("target", namespace, on=True) for namespace in fenced_for_calls(inventory)),
@@ -145,6 +144,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.mount_claims(inventory),
             *arrival.pin_images(inventory),
             *scale("target", inventory, up=False),
+            *select_usb_node(app, inventory),
             *addresses.without_source(inventory),
             *([Check("secrets-are-equal")] if inventory.generated else []),
             *open_fence("target", inventory),
@@ -182,7 +182,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
         "prepared": [
             *volumes.bring_disks(inventory, "source"),
             *undo(close_fence("source", always_fenced(inventory)), required_checks=(*SOURCE_HAS_ENDED, *volumes.has_disks(inventory))),
-            *by_hand(app, "k3s"),
+            *carry_to_k3s(app),
             *arrival.carry_last_runs("source", inventory, other_has_ended=True),
             *arrival.use_local_images("source", inventory),
             *start_source(inventory),

@@ -13,7 +13,7 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.data.relocation.ending import OLD_FOLDER, removal_of
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.machines.k3s.virtual_address import TakeOverK3sAddress
-from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
+from portkey_migrate.machines.proxmox.efi_disks import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import DropOldSnapshot
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 from portkey_migrate.moves.recipes.leftovers import (

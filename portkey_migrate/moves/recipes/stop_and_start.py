@@ -13,8 +13,9 @@ from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.volsync import SafetyBackup
 from portkey_migrate.apps.workloads.scaling import Scale, Suspend, scale
+from portkey_migrate.apps.workloads.usb_node import select_usb_node
 from portkey_migrate.core.cluster.workloads import is_stateful_set
-from portkey_migrate.core.items import Check, Confirm, Item, Question, Recipe, undo
+from portkey_migrate.core.items import Check, Confirm, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.core.text import as_in_a_plan
@@ -22,7 +23,7 @@ from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.cloudnative_pg import replication
 from portkey_migrate.data.databases.dumps import DumpDatabase, TryDump
 from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
-from portkey_migrate.machines.proxmox.devices import MapUsbDevice
+from portkey_migrate.machines.proxmox.usb import MapUsbDevice, carry_to_k3s, carry_to_talos
 from portkey_migrate.moves.recipes import arrival, ownership
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
@@ -136,7 +137,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("node-is-responsive"),
             *volumes.block_writer(inventory),
         ],
-        "transferred": [*volumes.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
+        "transferred": [*volumes.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *carry_to_talos(app)],
         "started": [
             *(Check(check) for check in volumes.no_writer(inventory, "source")),
             *traffic.before_start("target"),
@@ -197,7 +198,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.stop_copies(inventory, "again", "last"),
             *undo(volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
             *undo(close_fence("source", inventory), required_checks=(*SOURCE_HAS_ENDED, *volumes.has_disks(inventory))),
-            *by_hand(app, "k3s"),
+            *carry_to_k3s(app),
             *arrival.carry_last_runs("source", inventory),
             *arrival.use_local_images("source", inventory),
             *traffic.before_start("source"),
@@ -252,10 +253,10 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *prepare_closed_fence(inventory, meanwhile=before_objects),
         *([*volumes.prepare_source(inventory), *volumes.create_missing_claims(inventory)] if inventory.installed and stops else objects),
         *scale("target", inventory, up=False),
+        *(select_usb_node(app, inventory) if stops else []),
         *addresses.prepare(inventory),
         Check("target-admits-the-pods"),
         *volumes.check_disks(inventory),
-        *([MapUsbDevice(*app.usb)] if app.usb and stops else []),
         *replication.links(inventory),
         *arrival.try_pods(inventory, "first", meanwhile=_start_relays_and_copies(inventory, stops=stops)),
         *callers.after_relays(inventory),
@@ -287,7 +288,7 @@ def remove(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *arrival.remove_placeholders(inventory, "first"),
         *replication.remove(inventory),
         *undo(addresses.prepare(inventory)),
-        *undo([MapUsbDevice(*app.usb)] if app.usb else []),
+        *undo([MapUsbDevice(*app.usb)] if app.usb else []),  # an earlier release has mapped it in the preparation
         # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
         *(claims if inventory.installed and stops else [*undo(target.gitops.create_app(inventory)), *claims, *undo(copy_secrets(inventory))]),
         *undo(prepare_fence("source", inventory, closed=False) if stops else []),
@@ -314,11 +315,6 @@ def pause_target_again(inventory: AppInventory) -> list[Item]:
 def snapshot_of_files(app: App, inventory: AppInventory) -> list[Item]:
     own = app.snapshot
     return [SnapshotFiles(app.name, own.run, own.done, (), own.timeout)] if own.run and inventory.shares else []
-
-
-def by_hand(app: App, where: str) -> list[Item]:
-    """What a person has to do before the app starts there, such as carrying a USB device."""
-    return [Question(app.while_stopped[where])] if where in app.while_stopped else []
 
 
 # ---- methods ----

@@ -78,6 +78,7 @@ PREPARATION = (
     "tls-secret-is-there",
     "tokens-can-be-reviewed",
     "tunnel-reaches-all-routes",
+    "usb-device-can-be-mapped",
     "vm-snapshot-exists",
     "vm-snapshot-is-fresh",
 )
@@ -143,6 +144,8 @@ CUTOVER = (
     "tls-secret-is-there",
     "tokens-can-be-reviewed",
     "tunnel-reaches-all-routes",
+    "usb-device-can-be-mapped",
+    "vm-snapshot-exists",
     "volsync-is-idle",
     "volume-is-retained",
 )

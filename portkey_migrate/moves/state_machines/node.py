@@ -35,6 +35,7 @@ CONVERSION = (
 )
 #: Only if K3s goes on running.
 DRAIN = (
+    "backup-is-fresh",
     "drained-pods-come-back",
     "images-fit-the-machines",
     "k3s-keeps-quorum",

@@ -11,6 +11,7 @@ from portkey_migrate.apps.gitops.argocd.checks import reverts_pause
 from portkey_migrate.apps.volsync import uses_restic
 from portkey_migrate.data.backups import KEEPS, keeps_enough
 from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.platform.gitops import applications_with_backups
 
 #: From here the runs of a schedule are counted, so that the same cluster always gives the same plan.
 _ANY_DAY = datetime(2026, 1, 1, tzinfo=UTC)
@@ -42,3 +43,6 @@ def needed_commits(home: Home) -> Iterator[Commit]:
     on_talos = {found["metadata"]["name"]: found for found in home.on_talos.all("Application")}
     if restoring := [name for name, found in applications.items() if in_git(on_talos.get(name, found), "ReplicationDestination")]:
         yield Commit(f"take the ReplicationDestinations out of these Applications, or Talos restores old backups: {', '.join(restoring)}")
+    if sharing := ", ".join(key.name for key in applications_with_backups(home)):
+        change = "in a branch that only Talos follows, give the backups of these Applications another RESTIC_REPOSITORY"
+        yield Commit(f"{change}, or the first one on Talos deletes the last one of K3s: {sharing}")

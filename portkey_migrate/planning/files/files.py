@@ -24,6 +24,7 @@ from portkey_migrate.data.memory.recognition import CACHE, DATA, workloads_to_de
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import CLAIM
 from portkey_migrate.inspection.network.routes import ANY_HOST
+from portkey_migrate.inspection.nodes.devices import NVIDIA_LABEL, NVIDIA_RUNTIME
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS
 from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.inspection.platform.components import Component
@@ -97,6 +98,7 @@ def migration(home: Home) -> str:
         ]
         for machine in sorted(home.converted, key=lambda machine: home.order.machines.index(machine.name)):
             lines += [f"  {line}" for line in _node(home, machine)]
+        lines += _NEW_VM if any(machine.vm for machine in home.converted) else ()
         lines += [f"  # {name} is retired: it stays in K3s until the end, and gets no Talos" for name in home.retired]
     else:
         lines += [
@@ -163,6 +165,10 @@ def _leave_behind(home: Home) -> list[str]:
 _WITHOUT_PROXMOX = (
     "# VMs of Proxmox VE? Add `proxmox` to your settings, and run `migrate init --replan`.",
     "# Other machines: Talos replaces K3s on their disk, unless `install-disk: /dev/disk/by-id/NAME` selects another. K3s then stays for a rollback.",
+)
+_NEW_VM = (
+    "  # For a further VM, add a line like this one, and run `migrate init --replan`:",
+    "  # NAME: { vm: 120, becomes: worker, new: { host: PROXMOX-HOST, ip: 192.0.2.20, cpu: 4, memory: 8192 } }",
 )
 
 
@@ -345,6 +351,10 @@ def _manifests(home: Home) -> Iterator[tuple[str, str]]:
     if privileged := charts.privileged_namespaces(home):
         documents = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": label}} for name in privileged]
         yield installs.NAMESPACES_FILE, _documents("Namespaces whose Pods may use their node, as all Pods of K3s may.", documents)
+    if home.with_nvidia:
+        runtime = {"handler": NVIDIA_RUNTIME, "scheduling": {"nodeSelector": {NVIDIA_LABEL: "true"}}}
+        document = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": NVIDIA_RUNTIME}, **runtime}
+        yield installs.RUNTIME_CLASS_FILE, _documents("Its Pods start only on the nodes with a GPU of NVIDIA.", [document])
     if metallb := next((release for release in charts.releases(home) if release.component.name == "metallb"), None):
         yield "talos/addresses.yaml", _documents(_ADDRESSES, talos_pools.for_metallb(home, metallb.namespace))
     if home.converts_machines:

@@ -1,7 +1,7 @@
 """An app as the lab gets it: its objects, and how it is used.
 
 The objects are the real ones, without anything that could be secret, and on the storage that the lab has. Only the fields that are listed here are
-kept. Values of environment variables, arguments and the content of ConfigMaps are not among them.
+kept. Values of environment variables, arguments and the content of ConfigMaps are not among them, except for the policy of external-dns.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from portkey_migrate.inspection.storage.nfs import share_of
 from portkey_migrate.inspection.storage.ways import NFS
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.apps import FoundApp
+from portkey_migrate.traffic.external_dns import policy_of
 
 # ---- its objects ----
 
@@ -174,6 +175,8 @@ class SimulatedObjects:
             if key.kind in _WITHOUT_ROLLOUTS and "@" not in container["image"]:
                 container["image"] += f"@sha256:{hashlib.sha256(container['image'].encode()).hexdigest()}"  # as the lab's registry has it
         first, called = pods["containers"][0], sorted(self._assignment.calls_of(key))
+        if policy := policy_of(self._assignment.programs_of(key)):
+            first["args"] = [f"--policy={policy}"]
         first["env"] += [{"name": f"CALLS_{n}", "value": f"{service.name}.{service.namespace}.svc"} for n, service in enumerate(called)]
         # A real container also listens on ports that it does not declare.
         declared = {port["containerPort"] for container in pods["containers"] for port in container.get("ports", ())}

@@ -19,7 +19,7 @@ from portkey_migrate.inspection.nodes.architectures import Builds
 from portkey_migrate.inspection.nodes.k3s_servers import is_server
 from portkey_migrate.inspection.nodes.on_talos import label_that_stands_for
 from portkey_migrate.inspection.nodes.placement import quantity
-from portkey_migrate.inspection.workloads.known_programs import is_essential
+from portkey_migrate.inspection.workloads.known_programs import is_critical, is_essential, stage_in_automation
 from portkey_migrate.moves.order.max_pods import MOST_PODS
 from portkey_migrate.moves.order.needs import Needs
 from portkey_migrate.moves.order.obstacles import Remedy
@@ -30,6 +30,7 @@ from portkey_migrate.planning.order.first_machine import with_a_free_machine
 from portkey_migrate.planning.order.obstacles import with_changes
 from portkey_migrate.planning.order.order_patches import with_pod_limit
 from portkey_migrate.planning.order.search import Order, Search
+from portkey_migrate.traffic.external_dns import policy_of
 from portkey_migrate.traffic.tunnels import way_to_the_ingress
 
 SOAK = 48 * 3600.0
@@ -48,15 +49,17 @@ def search_for(
     turns_by_needs = {app.name: _turn_by_needs(app.name, assignment) for app in apps}
 
     def risk(app: FoundApp) -> tuple[object, ...]:
-        """Tunnels and other singletons come last, because all users can depend on them."""
-        method, size = methods[app.name], sum(quantity(claim.size) for claim in app.claims)
-        turn = turns_by_needs[app.name]
+        """Passwords and home automation come after the other apps, and tunnels last, because all users can depend on them."""
+        method = methods[app.name]
+        size = sum(quantity(claim.size) for claim in app.claims)
+        turn = turns_by_needs[app.name], is_critical(assignment.apps[app.name], assignment)
         return turn, method == "singleton", method != "stateless", bool(proposals[app.name].databases), bool(app.nodes or app.folders), size, app.name
 
     by_risk, shared = [app.name for app in sorted(apps, key=risk)], Counter(deployers.values())
     # A Kustomization or Application is paused from the move of its first app until the commit of its last one.
     turns = {deployers[name]: n for n, name in enumerate(by_risk)}
     together = sorted(by_risk, key=lambda name: (turns_by_needs[name], turns[deployers[name]]))
+    together = _after_what_they_need(together, _needs_of(apps, turns_by_needs, assignment))
     # The first app shows most if it runs, and has data and users.
     simple = {app.name for app in apps if app.claims and app.hosts and not (app.nodes or app.folders or proposals[app.name].databases)}
     entries = {
@@ -75,11 +78,34 @@ def search_for(
 
 
 def _turn_by_needs(app: str, assignment: Assignment) -> int:
-    """External Secrets on Talos can log in at a store only once that runs there. A tunnel on Talos needs the routes of all apps."""
+    """External Secrets on Talos can log in at a store only once that runs there. A tunnel on Talos needs the routes of all apps.
+
+    So does an external-dns that deletes the records of the hosts that its cluster lacks.
+    """
     workloads = assignment.apps[app].workloads
     if any(caller not in assignment.index.workloads for key in workloads for caller in assignment.token_logins.get(key, ())):
         return -1
-    return int(way_to_the_ingress(assignment.apps[app], assignment) is not None)
+    return int(way_to_the_ingress(assignment.apps[app], assignment) is not None or policy_of(assignment.programs_of(*workloads)) == "sync")
+
+
+def _needs_of(apps: Sequence[FoundApp], turns: Mapping[str, int], assignment: Assignment) -> dict[str, set[str]]:
+    """The apps that each one follows. None waits for an app of a later turn, such as a tunnel."""
+    stages = {app.name: stage_in_automation(assignment.apps[app.name], assignment) for app in apps}
+    needs = {}
+    for app in apps:
+        earlier_stages = (name for name, stage in stages.items() if 0 < stage < stages[app.name])
+        needs[app.name] = {name for name in (*app.calls, *earlier_stages) if turns.get(name) == turns[app.name]}
+    return needs
+
+
+def _after_what_they_need(preferred: Sequence[str], needs: Mapping[str, set[str]]) -> list[str]:
+    """An app waits for its needs, and does not draw them forward. Of apps that need each other, the preferred one goes first."""
+    waiting = dict.fromkeys(preferred)
+    ordered = []
+    while waiting:
+        ordered.append(next((name for name in waiting if needs[name].isdisjoint(waiting)), next(iter(waiting))))
+        del waiting[ordered[-1]]
+    return ordered
 
 
 def needed_by_others(assignment: Assignment) -> dict[str, int]:

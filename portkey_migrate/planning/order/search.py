@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import combinations, islice, product
+from itertools import chain, combinations, islice, product
 from typing import NamedTuple
 
 from portkey_migrate.core.model.relocation import Destination
@@ -82,6 +82,7 @@ class Search:
     first_apps: Sequence[str]  # one of them soaks alone; (): none does
     lets_wait: bool = False
     tunnels: frozenset[str] = frozenset()  # on Talos, they need the routes of all apps
+    new_machines: Sequence[str] = ()  # they join with the first converted one, because K3s loses nothing by that
 
     @property
     def _tried(self) -> int:
@@ -104,7 +105,7 @@ class Search:
     def at_once(self) -> Order:
         """All machines join before the first app starts. The demanding apps go first if they would find no room later."""
         machines = self.without_counting().machines
-        first = min(machines, key=lambda name: name in self.needs.only_workers)
+        first = min(machines, key=lambda name: (name in self.new_machines, name in self.needs.only_workers))
         machines.sort(key=lambda name: name != first)
         needs = replace(self.needs, counts_claims=False)
         choices = ([Wave(tuple(machines), tuple(apps)), Wave((), ())] for apps in (self.apps, sorted(self.apps, key=self._demands)))
@@ -131,7 +132,8 @@ class Search:
         return len(begun.room.uncommitted), sum(map(len, begun.waiting.values())), self._completed(begun).soaks_with_two_control_planes
 
     def _cost(self, begun: _Begun) -> tuple[object, ...]:
-        order, early = self._completed(begun), [self.machines.index(name) for wave in begun.waves for name in wave.machines]
+        order = self._completed(begun)
+        early = [self.machines.index(name) for name in chain.from_iterable(wave.machines for wave in begun.waves) if name in self.machines]
         return self._flaws(begun), len(self.machines) - 1 in early, len({*order.control_planes} - self.needs.servers), len(early), early
 
     # ---- one more wave ----
@@ -157,23 +159,26 @@ class Search:
         for machine in (machine for machine in machines if machine in begun.room.k3s.free):
             with suppress(ObstacleError):
                 room = begun.room.copy()
-                waiting = room.leave(machine, partial(self._has_to_wait, room, machine))
+                waiting = room.leave(machine, partial(self._has_to_wait, machine))
                 room.require_control_plane(machine)
                 room.join(machine, is_control_plane=machine not in self.needs.only_workers)
-                yield _Begun(room, begun.waves, {**begun.waiting, machine: waiting}, (*begun.machines, machine))
+                new = [name for name in self.new_machines if name not in room.talos.free]
+                for name in new:
+                    room.join(name, is_control_plane=name not in self.needs.only_workers)
+                yield _Begun(room, begun.waves, {**begun.waiting, machine: waiting}, (*begun.machines, machine, *new))
 
-    def _has_to_wait(self, room: Room, machine: str, group: Group, pod: Pod) -> bool:
-        """Whether a Pod needs this machine, and its app could not move before. Mere lack of room lets nothing wait."""
+    def _has_to_wait(self, machine: str, group: Group, pod: Pod) -> bool:
+        """Whether a Pod needs this machine, on which its app can run later. Mere lack of room lets nothing wait."""
         kind, app = group
         if not self.lets_wait or kind != PODS or pod.machines >= self.needs.open_machines[0]:
             return False
         pods = self.needs.apps[app].on_talos if app else ()
-        return not app or any(machine in copy.machines and copy.machines.isdisjoint(room.talos.free) for copy in pods)
+        return not app or any(machine in copy.machines for copy in pods)
 
     def _waves(self, begun: _Begun) -> Iterator[_Begun]:
         """Apps that are down go first. If not all others fit, it matters which go: the demanding ones, or those that free a machine."""
         room, left = begun.room, [app for app in self.apps if app in begun.room.uncommitted]
-        down = [app for app in left if any(app in begun.waiting[machine] for machine in begun.machines)]
+        down = [app for app in left if any(app in begun.waiting.get(machine, ()) for machine in begun.machines)]
         if not room.talos.free:
             return
         if self.first_apps and not begun.waves:
@@ -228,7 +233,7 @@ class Search:
         waves, servers = [*begun.waves], self.needs.servers
         if not waves:
             easiest = sorted(self.machines[:-1] or self.machines, key=lambda name: (len(begun.room.kept_by(name)), name not in servers))
-            waves.append(Wave(tuple(easiest[:1]), tuple(self.first_apps[:1])))
+            waves.append(Wave((*easiest[:1], *self.new_machines), tuple(self.first_apps[:1])))
         placed = {app for wave in waves for app in wave.apps}
         if left := tuple(app for app in self.apps if app not in placed):
             last = waves.pop() if len(waves) > 1 else Wave((), ())
@@ -242,8 +247,9 @@ class Search:
         pairs = combinations([machine for machine in [*joins][1:] if machine not in self.needs.only_workers], 2)
         small = {machine for machine in joins if self.needs.talos[machine].get("memory", 0.0) < _LITTLE_MEMORY}
 
-        def drawbacks(pair: tuple[str, str]) -> tuple[int, int, int]:
-            return joins[pair[1]] - joins[pair[0]], len({*pair} - self.needs.servers), len({*pair} & small)
+        def drawbacks(pair: tuple[str, str]) -> tuple[int, ...]:
+            """The owner has chosen the role of a new machine."""
+            return len({*self.new_machines} - {*pair}), joins[pair[1]] - joins[pair[0]], len({*pair} - self.needs.servers), len({*pair} & small)
 
         return [*[*joins][:1], *min(pairs, key=drawbacks, default=())]
 

@@ -8,9 +8,11 @@ from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.gitops.folder import FOR_GIT, FolderRequest, TalosFolder
 from portkey_migrate.apps.gitops.platforms import GITOPS_ENGINES
+from portkey_migrate.apps.volsync import uses_restic
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.inspection.assignment.objects import Object
@@ -61,12 +63,24 @@ def tasks_before_apps(home: Home) -> Iterator[Item]:
         if restoring := ", ".join(key.name for key in copies if in_git(home.assignment.objects[key], "ReplicationDestination")):
             question = f"Do these Applications on Talos follow a revision in Git that has no ReplicationDestination: {restoring}?"
             yield Item({"task": "talos-restores-no-backup", "ask": question}, "else Argo CD would restore old backups, and the moves are refused")
+        if sharing := ", ".join(key.name for key in applications_with_backups(home)):
+            question = f"Do these Applications on Talos follow a revision in Git whose backups have another RESTIC_REPOSITORY: {sharing}?"
+            yield Item({"task": "talos-backs-up-elsewhere", "ask": question}, "else the moves stop before their first backup on Talos")
     names = {name for app in home.assignment.apps.values() for name in (app.name, *(key.name for key in app.deployed_by))} - {"flux-system"}
     there = home.on_talos.all("Kustomization", "Application")
     active = sorted(one["metadata"]["name"] for one in there if one["metadata"]["name"] in names and _is_active(one))
     if active:
         question = f"GitOps on Talos already deploys {', '.join(active)}. Have you suspended them there, in Git?"
         yield Item({"task": "apps-on-talos-are-suspended", "ask": question}, "else both clusters write to the same data")
+
+
+def applications_with_backups(home: Home) -> list[ObjectKey]:
+    """The Applications whose copies would give a backup on Talos the restic repository of K3s. For other deployers, the move makes its own."""
+    objects = home.assignment.objects
+    applications = applications_of_apps(home.assignment, ()) if home.products[1].gitops == ARGOCD else {}
+    backups = {name: app.of_kind("ReplicationSource") for name, app in home.assignment.apps.items()}
+    with_restic = {name for name, keys in backups.items() if any(uses_restic(objects[key]) for key in keys)}
+    return [key for key, apps in applications.items() if apps & with_restic and key not in home.on_talos.cluster]
 
 
 def _is_active(deployer: Object) -> bool:

@@ -16,6 +16,7 @@ from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta, short_kind
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
+from portkey_migrate.inspection.nodes.devices import NVIDIA_RUNTIME
 from portkey_migrate.inspection.objects.writers import SEALING_KEY
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
 from portkey_migrate.inspection.storage.ways import LONGHORN
@@ -30,6 +31,7 @@ _LABELLED = r"--for=jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enfo
 _OWN_MANAGER = "--field-manager=portkey-migrate"
 _ISSUED = {"cert-manager.io/issuer-name", "cert-manager.io/certificate-name"}
 NAMESPACES_FILE = "talos/namespaces.yaml"
+RUNTIME_CLASS_FILE = "talos/runtime-class.yaml"
 
 #: About a file that the next command applies.
 ADDRESSES = "Does {file} contain only addresses that nothing else in your network uses, and that your router gives to no device?"
@@ -68,6 +70,9 @@ def tasks(home: Home) -> Iterator[Item]:
     """All tasks of the platform. The charts come first, because a copied component can need their storage."""
     found = charts.releases(home)
     yield from _allow_host_access(home)
+    if home.with_nvidia:
+        run = [*KUBECTL, "apply", "--server-side", _OWN_MANAGER, "--filename", f"{{plan}}/{RUNTIME_CLASS_FILE}"]
+        yield Item({"task": "create-runtime-class", "run": run, "done": [*KUBECTL, "get", f"runtimeclass/{NVIDIA_RUNTIME}"]}, "K3s has it built in")
     yield from _copy_task("copy-definitions", before_charts.definitions(home), "the charts have these kinds before anything defines them")
     if home.generated_secrets:
         yield Item({"task": "seed-global-secrets"}, "before their generator, which would make new passwords")

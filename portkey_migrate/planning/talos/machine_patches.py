@@ -9,12 +9,23 @@ from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.nodes.devices import NVIDIA_LABEL
 from portkey_migrate.machines.talos import links, options
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.planning.k3s.networks import networks_of
 from portkey_migrate.systems.talos import flags, vlans
 from portkey_migrate.systems.talos.documents import Document
+from portkey_migrate.systems.talos.schematics import NVIDIA_PATCH
+
+#: facts/talos#nvidia
+_FOR_NVIDIA = {
+    "machine": {
+        "kernel": {"modules": [{"name": name} for name in ("nvidia", "nvidia_uvm", "nvidia_drm", "nvidia_modeset")]},
+        "sysctls": {"net.core.bpf_jit_harden": "1"},
+        "nodeLabels": {NVIDIA_LABEL: "true"},
+    }
+}
 
 
 class Patch(NamedTuple):
@@ -35,6 +46,7 @@ def patches_of(home: Home, machine: Machine) -> list[Patch]:
     patches = [
         Patch("talos/control-plane-flags.yaml", "The flags of K3s' servers that are safe on Talos.", flags.patch(of_cluster)),
         Patch(f"talos/kubelet-{name}.yaml", f"The flags of the kubelet on {name} that are safe on Talos.", flags.patch(of_kubelet)),
+        Patch(NVIDIA_PATCH, "For the nodes with a GPU of NVIDIA.", [_FOR_NVIDIA] if machine in home.with_nvidia else []),
         Patch(f"talos/vlans-{name}.yaml", f"The VLANs of {name}, as on K3s. net0 is the card with the node's address.", [*of_vlans]),
     ]
     return [patch for patch in patches if patch.documents]

@@ -5,28 +5,17 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.boards import Board
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.yaml_writer import value
-from portkey_migrate.inspection.assignment.objects import ObjectMeta, pod_template
-from portkey_migrate.inspection.nodes.placement import quantity, requests_of
+from portkey_migrate.inspection.assignment.objects import pod_template
+from portkey_migrate.inspection.nodes import devices
 from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.systems.talos.documents import SCHEMATIC
 from portkey_migrate.systems.talos.factory import Build
-from portkey_migrate.systems.talos.schematics import FOR_PCS, Schematic, file_of_board
-
-_WITH_NVIDIA = "talos/schematic-nvidia.yaml"
-#: Each driver, and how the resources, labels of nodes and devices begin that show a need for it.
-_DRIVERS = {
-    "amdgpu": ("amd.com/gpu", "/dev/kfd"),
-    "gasket-driver": ("/dev/apex",),
-    "i915": ("gpu.intel.com/i915", "intel.feature.node.kubernetes.io/gpu"),
-    "xe": ("gpu.intel.com/xe",),
-}
-_OF_PCS = ("amdgpu", "i915", "xe")
+from portkey_migrate.systems.talos.schematics import FOR_NVIDIA, FOR_PCS, Schematic, file_of_board
 
 
 def usual_machine(home: Home) -> Machine | None:
@@ -37,11 +26,13 @@ def usual_machine(home: Home) -> Machine | None:
 def file_of(home: Home, machine: Machine) -> str:
     if machine.board:
         return file_of_board(machine.board.overlay)
+    if machine in home.with_nvidia:
+        return FOR_NVIDIA
     return FOR_PCS if not machine.vm and any(other.vm for other in home.converted) else SCHEMATIC
 
 
 def installer_of(home: Home, machine: Machine) -> str:
-    return _installer(_schematic(_extensions(home)[SCHEMATIC], machine.board), _platform(machine))
+    return _installer(_schematic(_extensions_in(file_of(home, machine), _extensions(home)), machine.board), _platform(machine))
 
 
 def files(home: Home) -> dict[str, str]:
@@ -49,8 +40,10 @@ def files(home: Home) -> dict[str, str]:
     extensions = _extensions(home)
     with_iso = [machine for machine in home.converted if not machine.possible_boards]
     texts = {file: _text(names, None, with_iso) for file, names in extensions.items() if names and (with_iso or not home.converted)}
+    if home.with_nvidia:  # the plan names the ISO of this file
+        texts[SCHEMATIC] = _text(extensions[SCHEMATIC], None, with_iso)
     for file, machines in grouped((file_of(home, machine), machine) for machine in with_iso).items():
-        texts[file] = _text(extensions[SCHEMATIC], None, machines)
+        texts[file] = _text(_extensions_in(file, extensions), None, machines)
     for machine in home.converted:
         texts |= {file_of_board(board.overlay): _text(extensions[SCHEMATIC], board, [machine]) for board in machine.possible_boards}
     return texts
@@ -65,7 +58,7 @@ def _installer(schematic: Schematic, platform: str) -> str:
 
 
 def _schematic(extensions: Collection[str], board: Board | None) -> Schematic:
-    names = [f"siderolabs/{name}" for name in sorted(extensions) if not board or name not in _OF_PCS]
+    names = [f"siderolabs/{name}" for name in sorted(extensions) if not board or name not in devices.DRIVERS_OF_PCS]
     return Schematic(names, board.image, board.overlay) if board else Schematic(names)
 
 
@@ -89,29 +82,28 @@ def _text(reasons: Mapping[str, str], board: Board | None, machines: Sequence[Ma
 
 
 def doubts(home: Home) -> Iterator[str]:
-    if _WITH_NVIDIA in files(home):
-        yield f"Only machines with a GPU of NVIDIA get the installer of {_WITH_NVIDIA}. They need a patch too: docs/reference/machines.md#extensions"
+    if FOR_NVIDIA in files(home) and not home.with_nvidia:
+        yield f"A node with a GPU of NVIDIA needs the installer of {FOR_NVIDIA} and a patch from you: docs/reference/machines.md#extensions"
+
+
+def _extensions_in(file: str, extensions: Mapping[str, Mapping[str, str]]) -> Mapping[str, str]:
+    return extensions.get(file, extensions[SCHEMATIC])
 
 
 def _extensions(home: Home) -> dict[str, dict[str, str]]:
-    """The extensions of each file, with their reasons. With those of NVIDIA, a machine that has no such GPU would not complete its start."""
-    signs = sorted(set(_signs_of_hardware(home)), reverse=True)
-    common = {name: sign for name, prefixes in _DRIVERS.items() for sign in signs if sign.startswith(prefixes)}
-    if common.keys().isdisjoint(_OF_PCS) and any(sign.startswith("/dev/dri") for sign in signs):
-        common |= dict.fromkeys(("amdgpu", "i915"), "/dev/dri")
+    """The extensions of each file, with their reasons."""
+    signs = set(_signs_of_hardware(home))
+    common = devices.drivers_for(signs)
     if LONGHORN in (*home.missing, home.products[1].volumes):
         common |= dict.fromkeys(("iscsi-tools", "util-linux-tools"), "Longhorn")
-    of_nvidia = (sign for sign in signs if sign.startswith(("nvidia", "/dev/nvidia")))
-    nvidia = {name: sign for sign in of_nvidia for name in ("nonfree-kmod-nvidia-lts", "nvidia-container-toolkit-lts")}
-    return {SCHEMATIC: common} | ({_WITH_NVIDIA: common | nvidia} if nvidia else {})
+    sign = devices.sign_of_nvidia(signs)
+    return {SCHEMATIC: common} | ({FOR_NVIDIA: common | dict.fromkeys(devices.NVIDIA_EXTENSIONS, sign)} if sign else {})
 
 
 def _signs_of_hardware(home: Home) -> Iterator[str]:
     """What the nodes offer, and what Pods ask for, also those of stopped workloads."""
     for node in home.source.all("Node"):
-        yield from (label for label, text in ObjectMeta(node).labels.items() if text == "true")
-        yield from (name for name, amount in (value_at(node, "status.allocatable") or {}).items() if quantity(amount))
+        yield from devices.signs_of_node(node)
     for key in home.source.cluster:
         if pods := pod_template(key, home.source.cluster.get(key) or {}):
-            yield from (*requests_of({"spec": pods.spec}), pods.spec.get("runtimeClassName") or "")
-            yield from (value_at(volume, "hostPath.path") or "" for volume in pods.spec.get("volumes") or ())
+            yield from devices.signs_of_pod(pods.spec)

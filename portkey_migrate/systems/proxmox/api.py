@@ -6,6 +6,7 @@
 | `Restore` | whether this process has restored that snapshot: nothing in the VM shows it | a rollback to the snapshot |
 | `VM` | its power (`status`) and configuration | create, delete, start, shut down |
 | `VMConfig` | `config.KEY` for each key of its configuration | an edit on the condition that the digest is still the one that was read |
+| `UsbDevice` | the line of the VM `namespace` that names this USB mapping | an edit, on the same condition |
 | `Disk` | a detached disk (`unusedN`) of the VM `namespace`, by volume id | delete |
 """
 
@@ -17,7 +18,7 @@ from typing import Any
 
 from portkey_migrate.core.errors import Conflict, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref
-from portkey_migrate.systems.proxmox import is_success
+from portkey_migrate.systems.proxmox import is_success, usb_devices
 from portkey_migrate.systems.proxmox import vm_configuration as configuration
 from portkey_migrate.systems.proxmox.questions import ProxmoxQuestions
 
@@ -104,6 +105,8 @@ class Proxmox(ProxmoxQuestions):
                 values = self._edit(vm, change, seen)
                 method = "POST" if configuration.creates_volume(values) else "PUT"  # an edit that creates a volume can take longer than a request
                 upid = self.http.write(method, ref, token, *at, "config", **values)
+            case usb_devices.KIND, "patch":
+                upid = self.http.write("PUT", ref, token, *at, "config", **usb_devices.edit(change, seen))
             case _:
                 raise UnknownName(f"{ref} cannot be changed ({change.call})")
         self.tasks[id_, _task_name(ref)] = str(upid or "")
@@ -135,6 +138,8 @@ class Proxmox(ProxmoxQuestions):
         """Commands to run on the host of the VM, because `qm` knows only the VMs of its own host."""
         if change.ref.kind == "Restore":
             return [["qm", "rollback", change.ref.namespace, change.ref.name]]
+        if change.ref.kind == usb_devices.KIND:
+            return usb_devices.manual_commands(change)
         if change.ref.kind != "Snapshot":
             return configuration.manual_commands(change)
         vm, name = change.ref.namespace, change.ref.name
@@ -156,6 +161,8 @@ class Proxmox(ProxmoxQuestions):
                 return Observation({"host": vm["node"], "status": self._status(vm)["status"], "config": config}, "", configuration.uuid(raw))
             case "VMConfig":
                 return Observation({"config": config, "drives": configuration.drives(config)}, digest)
+            case usb_devices.KIND:
+                return Observation(usb_devices.read(ref.name, usb_devices.Configurations(self._running_configuration(vm), config)), digest)
             case "Disk":
                 key = next((key for key, value in config.items() if key.startswith("unused") and value == ref.name), "")
                 return Observation({"key": key}, digest, ref.name) if key else Observation(None)

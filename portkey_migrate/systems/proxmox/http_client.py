@@ -34,7 +34,7 @@ _PORT = 8006
 _SERVER_ERROR = 500
 _TOKEN = re.compile(r"(?P<user>[^\s!@=]+@[^\s!@=]+)!(?P<name>[^\s!=]+)=(?P<secret>\S+)")
 _SHA256 = re.compile(r"[0-9a-f]{64}")
-_DOES_NOT_EXIST = "does not exist"
+_DOES_NOT_EXIST = re.compile("does not exist|No such storage")
 #: Reasons of a 500 that mean that the object is not as it was read.
 _CONFLICT = re.compile(r"already used|already exists|checksum mismatch")
 #: Reasons of a 500 that mean that the call had no effect. After any other 500, it may have had one.
@@ -81,7 +81,7 @@ class HttpClient:
                 return self._get_once(what, path, values)
             except ResourceException as error:
                 message = _message(error)
-                if _DOES_NOT_EXIST in message:
+                if _DOES_NOT_EXIST.search(message):
                     raise DoesNotExist(f"Proxmox did not find {what}", why=message) from None
                 if error.status_code < _SERVER_ERROR:
                     raise Unreachable(f"Proxmox refused the request for {what}", why=message, status=error.status_code) from None

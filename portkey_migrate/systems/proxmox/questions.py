@@ -8,12 +8,14 @@ from typing import Any, TypedDict
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.ports import TIMED_OUT, Clock, CommandResult, Transport
+from portkey_migrate.systems.proxmox import usb_devices
 from portkey_migrate.systems.proxmox import vm_configuration as configuration
 from portkey_migrate.systems.proxmox.http_client import DoesNotExist, HttpClient
 
 _POLL_INTERVAL = 0.5  # seconds
 #: The types of storage that can return to any snapshot, unless they keep snapshots as volume chains (facts/proxmox#later-snapshots).
 _RESTORE_ANY_SNAPSHOT = ("lvmthin", "rbd", "btrfs", "dir", "nfs", "cifs")
+_WITH_FILES = ("dir", "nfs", "cifs", "glusterfs")
 
 
 class ListedVm(TypedDict):
@@ -72,6 +74,16 @@ class ProxmoxQuestions:
             **configuration.hardware(config),
         }
 
+    def takes_usb_devices(self, vm: int | str) -> bool:
+        """Whether a VM that exists gets a USB device without a restart."""
+        found = self._find(str(vm))
+        return found is not None and usb_devices.has_hotplug(self._running_configuration(found))
+
+    def hosts_of_usb_mapping(self, name: str) -> Sequence[str]:
+        """The hosts that a resource mapping lists. There are none if it does not exist, or if the token may not see it."""
+        mappings = {mapping["id"]: mapping for mapping in self.http.get("its USB mappings", "cluster", "mapping", "usb")}
+        return [configuration.options_of(entry).get("node", "") for entry in mappings.get(name, {}).get("map") or ()]
+
     def can_snapshot(self, vm: int | str) -> bool:
         """Whether the storages of a VM's disks can take a snapshot."""
         found = self._find(str(vm))
@@ -118,6 +130,10 @@ class ProxmoxQuestions:
         except DoesNotExist:
             return None
         return int(status.get("avail") or 0)
+
+    def stores_files(self, storage: str) -> bool:
+        """Whether a storage keeps disks as files, which can have snapshots only in the format qcow2 (facts/proxmox#new-volumes)."""
+        return any(one["storage"] == storage and one["type"] in _WITH_FILES for one in self.http.get("its storages", "storage"))
 
     def has_iso(self, host: str, volume: str) -> bool:
         """Whether a host has this ISO image."""
@@ -178,4 +194,8 @@ class ProxmoxQuestions:
         return [{**one, "description": str(one.get("description") or "").strip()} for one in reply if one["name"] != "current"]
 
     def _configuration(self, vm: Mapping[str, Any]) -> dict[str, Any]:
+        """With the changes that are pending until the next start."""
         return dict(self._of(vm, "the configuration", "config"))
+
+    def _running_configuration(self, vm: Mapping[str, Any]) -> dict[str, str]:
+        return configuration.shown(self._of(vm, "the configuration", "config", current=True))

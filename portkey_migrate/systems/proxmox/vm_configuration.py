@@ -16,7 +16,8 @@ _DRIVE = re.compile(r"(?:ide|sata|scsi|virtio)\d+")
 EFI_DISK = "efidisk0"
 #: In `sent_only` of an edit that removes a drive which `migrate` has created: its volume, and why that has to stay as an unused disk.
 REMOVED_VOLUME, KEPT_BECAUSE = "removed.volume", "removed.kept_because"
-_SIZE = re.compile(r",size=[^,]*")
+#: How Proxmox writes a boolean option of a drive. `discard=on` is none.
+_BOOLEANS = {**dict.fromkeys(("on", "yes", "true"), "1"), **dict.fromkeys(("off", "no", "false"), "0")}
 #: `STORAGE:GIB` and `STORAGE:cloudinit` create a volume.
 _NEW_VOLUME = re.compile(r"[\w.-]+:(?:\d+|cloudinit)(?:,|$)")
 _MAC = re.compile(r"(?i)=([0-9a-f]{2}(?::[0-9a-f]{2}){5})")
@@ -28,9 +29,24 @@ def _has_volume(key: str) -> bool:
 
 
 def shown(raw: Mapping[str, Any]) -> dict[str, str]:
-    """The configuration as text, without the sizes of disks, which Proxmox adds itself."""
-    values = {key: str(value).strip() for key, value in raw.items() if key != "digest"}
-    return {key: _SIZE.sub("", value) if _has_volume(key) else value for key, value in values.items()}
+    """The configuration as text, with each drive in one spelling."""
+    return {key: as_written(key, str(value).strip()) for key, value in raw.items() if key != "digest"}
+
+
+def as_written(key: str, value: str) -> str:
+    """A value as Proxmox writes it when it gets it, but without the size of a disk. It returns a line that a person has written as it is."""
+    if not _has_volume(key):
+        return value
+    options = options_of(value)
+    volume = options.pop("file", "") or options.pop("volume", "") or next((part for part in value.split(",") if "=" not in part), "")
+    options.pop("size", None)
+    spelled = {name: text if name == "discard" else _BOOLEANS.get(text.lower(), text) for name, text in options.items()}
+    return ",".join([volume, *(f"{name}={text}" for name, text in sorted(spelled.items()))])
+
+
+def options_of(line: str) -> dict[str, str]:
+    """The parts `NAME=VALUE` of a line such as `local-lvm:vm-100-disk-0,ssd=1`."""
+    return dict(part.split("=", 1) for part in line.split(",") if "=" in part)
 
 
 def drives(config: Mapping[str, str]) -> dict[str, dict[str, Any]]:
@@ -38,9 +54,7 @@ def drives(config: Mapping[str, str]) -> dict[str, dict[str, Any]]:
     out: dict[str, dict[str, Any]] = {}
     for key, value in config.items():
         if _DRIVE.fullmatch(key):
-            volume, _, options = value.partition(",")
-            given = dict(one.split("=", 1) for one in options.split(",") if "=" in one)
-            out[key] = {"serial": given.get("serial"), "cloudinit": True if "cloudinit" in volume else None}
+            out[key] = {"serial": options_of(value).get("serial"), "cloudinit": True if "cloudinit" in value.partition(",")[0] else None}
         elif key == EFI_DISK:
             out[key] = {"serial": None, "cloudinit": None, "efi": True}
     return out

@@ -15,6 +15,8 @@ from portkey_migrate.systems.talos.factory import FACTORY, Build
 
 #: For the PCs of a home that also has VMs. With the guest agent of those, a PC would not complete its start.
 FOR_PCS = "talos/schematic-pc.yaml"
+FOR_NVIDIA = "talos/schematic-nvidia.yaml"
+NVIDIA_PATCH = "talos/nvidia.yaml"
 _FILES = "talos/schematic*.yaml"
 _ARGUMENTS = "customization.extraKernelArgs"
 _EXTENSIONS = "customization.systemExtensions.officialExtensions"
@@ -118,6 +120,8 @@ def edited_schematics(plan: Plan) -> Iterator[tuple[str, str]]:
 def _file_of(node: Node, *, has_file_for_pcs: bool) -> str:
     if node.board:
         return file_of_board(node.board)
+    if NVIDIA_PATCH in node.machine.patches:
+        return FOR_NVIDIA
     return FOR_PCS if has_file_for_pcs and not node.vm else SCHEMATIC
 
 

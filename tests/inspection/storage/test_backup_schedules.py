@@ -17,6 +17,7 @@ def verdict(check, *, schedule="0 3 * * *", ended="2026-01-09T03:01", now="2026-
     context = SimpleNamespace(inventory=inventory, get=lambda _: Observation(source), now=lambda: datetime.fromisoformat(f"{now}Z"))
     context.system = lambda _: FakeCluster()
     context.plan = EMPTY_PLAN
+    context.node = None
     context.subject = "app/notes"
     return check_by_id(check).run(context).verdict
 

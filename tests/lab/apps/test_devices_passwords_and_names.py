@@ -8,6 +8,7 @@ from urllib.parse import urlencode
 import pytest
 
 from portkey_migrate.lab.api.message import Request
+from portkey_migrate.lab.pve.endpoints import PveError
 from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
@@ -15,11 +16,11 @@ Operator = Any
 PRIVILEGED = {"pod-security.kubernetes.io/enforce": "privileged"}
 
 
-def configure(world: Simulation, vm: str, **values: str) -> None:
-    """Changes a VM through the API of Proxmox."""
+def configure(world: Simulation, vm: str, **values: str) -> int:
+    """Changes a VM through the API of Proxmox, and returns the status."""
     headers = {"authorization": f"PVEAPIToken={world.pve.secret}", "content-type": "application/x-www-form-urlencoded"}
     reply = world.pve.handle(Request("PUT", f"/api2/json/nodes/{vm}/config", {}, headers, urlencode(values).encode(), "test"))
-    assert reply.status == 200, reply.reason
+    return reply.status
 
 
 def reasons(world: Simulation) -> list[str]:
@@ -43,12 +44,21 @@ def test_zigbee2mqtt_needs_the_stick_in_its_vm(operator: Operator, world: Simula
 
     start_zigbee2mqtt_on_target(operator)
     assert (ready("source"), ready("target")) == (1, 0)
-    configure(world, "gondor/qemu/104", usb0="mapping=zigbee")
-    operator.wait(30)
-    assert (ready("source"), ready("target")) == (1, 0)
+    assert configure(world, "gondor/qemu/104", usb0="mapping=zigbee") == 400
     world.usb.plug("zigbee", "gondor")
     operator.wait(30)
+    assert (ready("source"), ready("target")) == (0, 0)
+    assert configure(world, "gondor/qemu/104", usb0="mapping=zigbee") == 200
+    operator.wait(30)
     assert (ready("source"), ready("target")) == (0, 1)
+
+
+def test_vm_with_a_mapping_does_not_start_without_its_device(world):
+    vm = world.pve.vms[104]
+    world.pve.finish_stop(vm)
+    assert configure(world, "gondor/qemu/104", usb0="mapping=zigbee") == 200
+    with pytest.raises(PveError, match="usb device '10c4:ea60' not found"):
+        world.pve.finish_start(vm)
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ def test_app_moves_without_data_loss(home: Path, tmp_path: Path, app: str) -> No
     assert document["apps"][-1]["serves"] == "target"
 
 
-@pytest.mark.parametrize("app", ["immich", "external-dns"])
+@pytest.mark.parametrize("app", ["immich", "external-dns", "home-automation"])
 def test_app_comes_back_with_what_was_written_on_the_target(home: Path, tmp_path: Path, app: str) -> None:
     document = rehearse(f"app/{app}", home=home, folder=tmp_path, world=WORLD, rollback_at="protected")
     assert (document["verdict"], document["reasons"]) == ("clean", [])
@@ -40,3 +40,11 @@ def test_scenario_is_refused(home: Path, tmp_path: Path, app: str, scenario: str
     document = rehearse(f"app/{app}", home=home, folder=tmp_path, world=WORLD, scenario=scenario)
     assert document["blocked_by"] == [check]
     assert document["apps"][-1]["lost_writes"] == document["apps"][-1]["double_writer_seconds"] == 0
+
+
+@pytest.mark.parametrize(("scenario", "check"), [("stick-not-plugged", ""), ("usb-mapping-missing", "usb-device-can-be-mapped")])
+def test_app_stays_on_k3s_if_its_stick_cannot_reach_talos(home, tmp_path, scenario, check):
+    document = rehearse("app/home-automation", home=home, folder=tmp_path, world=WORLD, scenario=scenario)
+    assert (document["apps"][-1]["serves"], document["apps"][-1]["lost_writes"]) == ("source", 0)
+    assert check in [*document["blocked_by"], ""]
+    assert ("hotplug problem" in str(document)) == (not check)

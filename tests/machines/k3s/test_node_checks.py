@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from datetime import timedelta
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -21,7 +22,7 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.plan.times import parse_window
 from portkey_migrate.inspection.assignment.pods import interrupted_apps
 from portkey_migrate.inspection.nodes.placement import quantity, requests_of
-from portkey_migrate.machines.proxmox.devices import MapUsbDevice
+from portkey_migrate.machines.proxmox.usb import MapUsbDevice
 from portkey_migrate.moves.registry import CHECKS, check_by_id
 from portkey_migrate.moves.state_machines.node import CONVERSION, DRAIN
 from portkey_migrate.systems.k3s.k3s_service import K3sService
@@ -35,7 +36,7 @@ TESTED_ELSEWHERE = (
     "no-name-ends-with-k3s", "plan-can-finish", "talos-configuration-is-valid", "talos-disks-have-room", "talos-etcd-is-healthy",
     "talos-gets-the-registries", "talos-secrets-fit", "talosctl-has-the-machines-version", "vm-snapshot-exists", "waiting-apps-can-move",
     "longhorn-volumes-are-redundant", "no-data-ends-with-a-pod", "machine-reaches-what-talos-needs", "images-fit-the-machines",
-    "starts-need-no-person", "talos-gets-the-options",
+    "starts-need-no-person", "talos-gets-the-options", "backup-is-fresh",
 )  # fmt: skip
 IDS = sorted(id_ for id_ in CHECKS if id_ in (*CONVERSION, *DRAIN) and id_ not in TESTED_ELSEWHERE)
 OF_THE_CLUSTER = ("etcd-snapshot-is-fresh", "k3s-keeps-quorum", "reboots-are-paused")
@@ -419,3 +420,25 @@ def test_iso_has_to_fit_the_board_and_its_processor(home, printed, vm, verdict, 
     result = check_by_id("machine-firmware-fits").run(home.context())
     assert result.verdict == verdict
     assert text in result.message + result.fix
+
+
+@pytest.mark.parametrize(
+    ("hours", "spec", "is_mounted", "edition", "verdict"),
+    [
+        (3, {}, True, 7, "ok"),
+        (31, {}, True, 7, "block"),
+        (31, {}, True, 6, "warn"),
+        (31, {}, False, 7, "skip"),  # its app has moved
+        (31, {"paused": True}, True, 7, "skip"),
+    ],
+)
+def test_conversion_needs_a_fresh_backup_of_each_claim_in_use(home, hours, spec, is_mounted, edition, verdict):
+    spec = {"sourcePVC": "data", "trigger": {"schedule": "0 */6 * * *"}, **spec}
+    home.source.put(
+        make_object("ReplicationSource", "notes", "notes", spec=spec, status={"lastSyncTime": (NOW - timedelta(hours=hours)).isoformat()})
+    )
+    home.source.put(pod("notes", volumes=[{"persistentVolumeClaim": {"claimName": "data"}}] if is_mounted else []))
+    context = home.context()
+    context.plan = replace(context.plan, edition=edition)
+    result = check_by_id("backup-is-fresh").run(context)
+    assert (result.verdict, f" {hours}h" in result.message) == (verdict, verdict != "skip")

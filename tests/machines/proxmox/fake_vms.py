@@ -36,8 +36,9 @@ class FakeVms:
     port: int = 8006
 
     def get(self, what: str, *path: str, **values: Any) -> Any:
-        if path in self.replies:
-            return self.replies[path]
+        replies = {("storage",): [{"storage": "local-lvm", "type": "lvmthin"}], **self.replies}
+        if path in replies:
+            return replies[path]
         match path:
             case ("cluster", "resources"):
                 return [{"vmid": int(vm), "node": "gondor", "status": self.status[vm], "name": config["name"]} for vm, config in self.vms.items()]

@@ -12,9 +12,9 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.core.ports import CommandResult
-from portkey_migrate.machines.proxmox.devices import AttachNewEfiDisk
+from portkey_migrate.machines.proxmox.efi_disks import AttachNewEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import VmSnapshot
-from portkey_migrate.machines.proxmox.steps import AttachNewDisk, DetachDisk, PowerOff, prepare_for_talos
+from portkey_migrate.machines.proxmox.steps import AttachNewDisk, DetachDisk, EjectIso, PowerOff, prepare_for_talos
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.k3s.hosts import Hosts, over_ssh
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
@@ -27,6 +27,7 @@ from tests.support.lab_worlds import new_world
 SETTINGS = MachineSettings(
     iso="local:iso/talos-v1.12.3-nocloud-amd64.iso", installer="x", storage="local-lvm", disk=50, gateway="192.168.0.1", nameserver="192.168.0.1"
 )
+OLD_ISO = "local:iso/old-installer.iso"
 INVENTORY = NodeInventory("metal2", "192.168.0.13", host="gondor", server=True, etcd=True, disk="scsi0", volume="local-lvm:vm-104-disk-0")
 
 
@@ -121,3 +122,69 @@ def test_units_of_a_machine_are_read(host: Host, context: Context, tmp_path: Pat
     hosts = Hosts(over_ssh(run_command, ["ssh", "root@{address}"]), host.sleep, SnapshotCopies(tmp_path))
     unit = hosts.read(Ref("hosts", "Unit", "metal2@192.168.0.13", "k3s.service"))
     assert unit.object == {"enabled": True, "active": True, "restarts": True, "state": "active"}
+
+
+# ---- VMs and storages that differ from the usual ones ----
+
+
+def convert(context):
+    """Returns each step with its undo, the last one first."""
+    undos = []
+    for step in (PowerOff(104), DetachDisk(104), *prepare_for_talos(104), EjectIso(104)):
+        change, _ = change_of(step, context)
+        undos[:0] = [(step, undo) for undo in step.rollback(change, context)]
+        send(context, change, step.name)
+    return undos
+
+
+def undo_all(undos, context):
+    for step, recorded in undos:
+        undo = step.undo_to_send(recorded, context.get(recorded.ref), context)
+        assert undo.compare(context.get(undo.ref)) != "elsewhere"
+        send(context, undo, f"undo-{step.name}")
+
+
+@pytest.mark.parametrize(
+    ("medium", "deleted", "afterwards"),
+    [
+        (OLD_ISO, "", OLD_ISO),
+        (OLD_ISO, OLD_ISO, "none"),
+        (OLD_ISO, SETTINGS.iso, OLD_ISO),
+        ("none", SETTINGS.iso, "none"),
+        ("cdrom", "", "none"),
+    ],
+)
+def test_k3s_disk_returns_although_proxmox_would_refuse_the_medium_of_a_drive(host, context, medium, deleted, afterwards):
+    vm = host.pve.vms[104]
+    storage = host.pve.hosts["gondor"].storages["local"]
+    storage.isos.append(OLD_ISO)
+    vm.config["ide2"] = f"{medium},media=cdrom"
+    undos = convert(context)
+    storage.isos = [iso for iso in storage.isos if iso != deleted]
+    undo_all(undos, context)
+    assert (vm.status, vm.machine.boots[0], vm.config["ide2"].partition(",")[0]) == ("running", INVENTORY.volume, afterwards)
+
+
+@pytest.mark.parametrize("line", ["{},iothread=1,size=64G,discard=on", "ssd=on,file={},backup=no"])
+def test_disk_whose_line_was_written_by_hand_returns(host, context, line):
+    vm = host.pve.vms[104]
+    vm.config["scsi0"] = line.format(INVENTORY.volume)
+    undo_all(convert(context), context)
+    assert (vm.status, vm.machine.boots[0]) == ("running", INVENTORY.volume)
+
+
+def test_undo_that_an_earlier_release_has_recorded_gets_the_spelling_of_proxmox(context):
+    ref = DetachDisk(104).ref(context)
+    recorded = Change(ref, {"config.scsi0": None}, {"config.scsi0": f"{INVENTORY.volume},iothread=1,discard=on"})
+    assert DetachDisk(104).undo_to_send(recorded, context.get(ref), context).after == {"config.scsi0": f"{INVENTORY.volume},discard=on,iothread=1"}
+
+
+def test_disk_in_a_directory_can_have_snapshots(context):
+    context.node = replace(context.node, machine=replace(SETTINGS, storage="local"))
+    convert(context)
+    assert proxmox_of(context).can_snapshot(104)
+
+
+def test_storage_that_does_not_exist_is_named(context):
+    context.node = replace(context.node, machine=replace(SETTINGS, storage="local-lvn"))
+    assert check_by_id("proxmox-has-room").run(context).message == "gondor has no storage local-lvn"

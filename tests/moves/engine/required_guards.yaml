@@ -12,12 +12,14 @@ app:
     same-ceph secret-generator-is-quiet secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
+    usb-device-can-be-mapped
     local-time-is-kept host-paths-exist-on-talos
     node-selectors-match api-server-works-without-the-app addresses-can-move tokens-can-be-reviewed tunnel-reaches-all-routes
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
     app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance prepared quiesced: >-
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
+    usb-device-can-be-mapped vm-snapshot-exists
     backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
     images-fit-the-machines
@@ -31,6 +33,7 @@ app:
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
     app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance started routed: >-
+    usb-device-can-be-mapped vm-snapshot-exists
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
     images-fit-the-machines
@@ -77,6 +80,7 @@ app, adopted:
   resolve forgotten stays: operator-agrees
 node:
   advance k3s drained: &node-drained >-
+    backup-is-fresh
     is-in-the-plan rollback-is-complete needs-are-met operator-can-answer addresses-have-one-owner control-planes-accept-pods
     images-fit-the-machines
     disk-for-talos-is-certain drained-pods-come-back starts-need-no-person etcd-snapshot-is-fresh installer-image-exists k3s-api-is-elsewhere k3s-keeps-quorum

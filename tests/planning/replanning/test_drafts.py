@@ -231,3 +231,17 @@ def test_phases_return_after_a_kill_between_the_renames(owner):
     (owner.folder / "phases").rename(owner.folder / ".phases.old")
     assert plan_folder.has_plan(owner.folder)
     assert owner.texts == before
+
+
+@pytest.mark.parametrize("role", ["worker", "controlplane"])
+def test_new_vm_is_one_line_and_joins_with_the_first_machine(owner, role):
+    answer(owner.folder)
+    line = f"  loft: {{ vm: 114, becomes: {role}, new: {{ host: pve, ip: 192.0.2.14, cpu: 4, memory: 8192 }} }}\n"
+    owner.edit(MIGRATION, "their conversion\n", f"their conversion\n{line}")
+    plan = owner.replan(BEFORE)
+    bootstrap = next(phase for phase in plan.phases if phase.name.endswith("bootstrap-talos"))
+    assert [item.subject for row in bootstrap.items for item in row if item.to == "joined"] == [first_machine(plan), "node/loft"]
+    assert (line in owner.texts[MIGRATION], sum(node.becomes == "controlplane" for node in plan.nodes.values())) == (True, 3)
+    before = owner.texts
+    owner.replan(BEFORE)
+    assert owner.texts == before

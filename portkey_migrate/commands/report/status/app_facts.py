@@ -224,8 +224,9 @@ def _vm_snapshots(facts: _RecordedFacts) -> str:
     if check is None:
         return ""
     oldest = check.result.values.get("oldest")
+    found = check.result.message.partition(", the oldest is ")[0]  # that age is the one at the time of the check
     made = f", the oldest from {facts.when(datetime.fromisoformat(str(oldest)))}" if oldest else ""
-    return f"{check.result.message}{made}; checked {facts.when(check.at)}"
+    return f"{found}{made}; checked {facts.when(check.at)}"
 
 
 def _postponed(facts: _RecordedFacts, subject: Any) -> str:

@@ -111,10 +111,10 @@ def assert_that_files_leave_inline_values_alone(home):
     file.write_text(yaml.safe_dump(manifest))
     home.commit()
     wait_for("the platform's new value", lambda: "from-git" in annotations()["values"])
-    assert json.loads(annotations()["values"]) == {"greeting": "from-git", "installCRDs": True, "service": {"port": 81}}
+    assert json.loads(annotations()["values"]) == {"greeting": "from-git", "service": {"port": 81}}
     home.commit(home.folder / "git")
     wait_for("the platform's earlier values", lambda: "from-git" not in annotations()["values"])
-    assert json.loads(annotations()["values"]) == {"installCRDs": True, "service": {"port": 81}}
+    assert json.loads(annotations()["values"]) == {"service": {"port": 81}}
     assert annotations()["token"] == sha256(INLINE_VALUE.encode()).hexdigest()
 
 

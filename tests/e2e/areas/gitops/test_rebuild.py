@@ -62,6 +62,11 @@ def finish(home):
     return page
 
 
+def removed_beside_the_platform(home):
+    """The page no longer saves a copied component once Git deploys it."""
+    return [file for file in home.json("git")["removed"] if "/rebuild/platform/" not in file]
+
+
 def values_of_cilium(cluster):
     return yaml.safe_load(cluster.get("/api/v1/namespaces/kube-system/configmaps/cilium-config")["data"]["values"])
 
@@ -131,14 +136,14 @@ def test_home_with_flux_is_rebuilt(tmp_path, installed, site, end_of_home):
     home.git.commit({file: home.git.files[file].replace("7445", "7446")})
     wait_for("the owner's change of Cilium", lambda: values_of_cilium(home.target)["k8sServicePort"] == 7446)
     outdated_values = "clusters/talos/rebuild/values/kube-system.cilium.yaml"  # the page now saves those that run
-    assert (home.json("git")["removed"], "7446" in (home.folder / "git" / file).read_text()) == ([outdated_values], True)
+    assert (removed_beside_the_platform(home), "7446" in (home.folder / "git" / file).read_text()) == ([outdated_values], True)
     page = finish(home)
-    secrets = ["Secret cert-manager/acme-account", "Secret flux-system/flux-system", "Secret flux-system/sops-age"]
-    assert page["needs"]["objects"] == ["Kustomization flux-system/blog", *secrets]
     rebuild(home, page)
     assert [secret_on_talos(home, app, app) for app in ("blog", "wiki")] == ["canary-of-a-variable", "canary-of-helm-values"]
     assert secret_on_talos(home, "cert-manager", "acme-account", "tls.key") == "canary-of-the-account"
     home.wait_for_flux(home.target, home.git.commit({"README.md": "The new cluster follows Git."}))
+    secrets = ["Secret cert-manager/acme-account", "Secret flux-system/flux-system", "Secret flux-system/sops-age"]
+    assert page["needs"]["objects"] == ["Kustomization flux-system/blog", *secrets]
 
 
 def test_home_with_argo_cd_is_rebuilt(tmp_path, installed, site, end_of_home):
@@ -154,7 +159,7 @@ def test_home_with_argo_cd_is_rebuilt(tmp_path, installed, site, end_of_home):
     assert "✖" not in home.advance_until("migrate git")
     home.commit_what_migrate_writes()
     home.do("advance task git-takes-over")
-    assert set(argocd.applications(home.target)) == {"talos-root", "argocd", "certs", "cilium", "traefik", *home.apps}
+    assert set(argocd.applications(home.target)) == {"talos-root", "certs", "cilium", *home.apps}
 
     def sync_cilium():
         argocd.refresh(home.target)
@@ -164,8 +169,8 @@ def test_home_with_argo_cd_is_rebuilt(tmp_path, installed, site, end_of_home):
 
     change_in_git(home, file := "talos-apps/application/argocd/cilium.yaml", "7445", "7446")
     sync_cilium()
-    assert (home.json("git")["removed"], "7446" in (home.folder / "git" / file).read_text()) == ([], True)
+    assert (removed_beside_the_platform(home), "7446" in (home.folder / "git" / file).read_text()) == ([], True)
     page = finish(home)
-    assert page["needs"]["objects"] == ["Application argocd/certs", "Application argocd/wiki", "Secret argocd/home"]
     rebuild(home, page, sync_cilium)
     assert ask("GET", "http://wiki.home.arpa/").content["says"] == sha256(INLINE_VALUE.encode()).hexdigest()
+    assert page["needs"]["objects"] == ["Application argocd/certs", "Application argocd/wiki", "Secret argocd/home"]

@@ -292,7 +292,7 @@ def _devices(home: Home, app: FoundApp) -> Iterator[str]:
         return
     with_usb = [machine.name for machine in home.machines if any(device.startswith("usb") for device in machine.devices)]
     holders = app.nodes or with_usb
-    others = [machine.name for machine in home.converted if machine.name not in holders]
+    others = [name for name in home.order.machines if name not in holders]  # the first one runs Talos at the turn of any app
     if home.converts_machines and others and set(holders) & set(with_usb):
         mapping = decide("the name of the device's mapping in Proxmox (Datacenter, Resource Mappings)")
         yield entry("usb", {"node": one_of(others), "mapping": mapping}, "the Talos node that gets the device")

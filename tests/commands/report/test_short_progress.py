@@ -134,6 +134,14 @@ def test_warning_appears_once(progress):
     assert "\n".join(lines).count("one owner id") == 1
 
 
+@pytest.mark.parametrize("progress", [ShortProgress(UTC), Progress(UTC)], ids=["short", "pipe"])
+def test_ages_of_the_snapshots_and_the_backup_are_shown_before_the_first_step(progress):
+    ages = {"vm-snapshot-exists": "3 of 3 VMs have a snapshot, the oldest is 2 h old", "backup-is-fresh": "VolSync's last backup is 3h old"}
+    lines = [line for name, why in ages.items() for line in progress.lines(guard(name, why=why))]
+    lines += row(progress, COPYING)
+    assert ["\n".join(lines).count(age) for age in ages.values()] == [1, 1]
+
+
 def test_warning_about_several_apps_names_the_others_before_a_question():
     progress = ShortProgress(UTC)
     lines = [line for app in "abc" for line in progress.lines(guard("dns-has-one-owner", f"app/{app}", "warn", "one owner id"))]

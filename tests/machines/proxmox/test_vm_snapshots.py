@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 from datetime import datetime
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from portkey_migrate.core import steps
 from portkey_migrate.core.errors import Blocked, Usage
-from portkey_migrate.core.model import Change, Observation, Ref, Task
+from portkey_migrate.core.model import App, Change, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.lab.pve.vms import Snapshot
 from portkey_migrate.machines.proxmox.snapshots import VM_SNAPSHOTS_TASK, DropOldSnapshot, VmSnapshot
@@ -52,6 +53,15 @@ def test_vm_without_a_snapshot_is_named_with_the_command(portkey: PlannedWorld) 
     assert verdicts(portkey) == ["block", "ok"]
     assert "metal1 (VM 107)" in result.message
     assert result.fix == "migrate advance task vm-snapshots"
+
+
+@pytest.mark.parametrize(("edition", "is_prepared", "verdict"), [(7, True, "block"), (6, True, "warn"), (6, False, "block")])
+def test_snapshot_that_is_lost_after_the_preparation_only_warns_an_older_plan(portkey, edition, is_prepared, verdict):
+    context = portkey.context()
+    context.plan = replace(context.plan, edition=edition)
+    context.app = App("notes", "handover", (), 0, 0)
+    context.migration = SimpleNamespace(reached=lambda *_: is_prepared)
+    assert registry.check_by_id("vm-snapshot-exists").run(context).verdict == verdict
 
 
 def test_storage_without_snapshots_is_a_warning(portkey: PlannedWorld) -> None:

@@ -23,6 +23,8 @@ _BETWEEN_REASONS = 10.0  # seconds
 _FIGURE = re.compile(r"\s*\d[\d.,]*[a-z]*")
 _STAND_IN = re.compile("(undo-)?stand-in[:-]")
 _SHARED = re.compile("undo-(entrance|stand-in)[:-]")  # a rollback skips these while another app needs them
+#: The checks that get a line of their own when they pass, because it has the age of what a recovery would need.
+SAFEGUARDS = ("vm-snapshot-exists", "backup-is-fresh")
 
 
 class Progress:
@@ -34,6 +36,7 @@ class Progress:
         self._subject = ""
         self._waits: dict[str, dict[str, float]] = {}  # by row: the reasons that have a line, each with its second of the wait
         self._passed: list[tuple[str, str]] = []  # subject and check; they share one line, so that a failed one stands out
+        self._safeguards: list[str] = []  # the messages of those that are in `SAFEGUARDS`
         self._stand_ins = 0  # steps that have no line yet; a home has several for each Service
         self._resumed: dict[str, int] = {}  # step without a result from the last run → its attempts then
         self._warnings: set[tuple[str, str]] = set()  # subject and message
@@ -59,6 +62,7 @@ class Progress:
         verdict, is_guard, is_short_step = event["verdict"], event.get("guard", False), event["event"] == "step" and not self._wide
         if is_guard and verdict == "ok":
             self._passed.append((event["subject"], event["name"]))
+            self._safeguards += [event["why"]] if event["name"] in SAFEGUARDS else []
             return True
         if is_short_step and verdict == "ok" and _STAND_IN.match(event["name"]):
             self._stand_ins += 1
@@ -68,8 +72,11 @@ class Progress:
     def before_question(self) -> list[str]:
         """The lines that count checks and steps. They are held back until another line follows."""
         lines = [_passed(self._passed, with_names=self._wide)] if self._passed else []
+        lines += [f"  ✔ {message}" for message in self._safeguards]
         lines += [f"  ✔ {count(self._stand_ins, 'step')} for stand-ins"] if self._stand_ins else []
-        self._passed, self._stand_ins = [], 0
+        self._passed.clear()
+        self._safeguards.clear()
+        self._stand_ins = 0
         return lines
 
     def wait(self, event: events.Wait) -> list[str]:

@@ -16,7 +16,7 @@ from rich.cells import cell_len
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import shown
 from portkey_migrate.commands.report.progress.activities import Activity, activity_of
-from portkey_migrate.commands.report.progress.progress import FIRST_WAIT, Progress, escaped
+from portkey_migrate.commands.report.progress.progress import FIRST_WAIT, SAFEGUARDS, Progress, escaped
 from portkey_migrate.core import events
 from portkey_migrate.core.events import Event
 from portkey_migrate.core.items import Check, Confirm, Question
@@ -26,8 +26,6 @@ from portkey_migrate.journal.waits import COUNT
 
 _TITLE, _BAR, _QUOTED = 28, 20, 40  # columns
 _REASON_LINES = 3  # the cause comes last in a warning of Kubernetes
-#: The checks that get a line of their own when they pass, because it has the age of what a recovery would need.
-_SAFEGUARDS = ("vm-snapshot-exists", "backup-is-fresh")
 
 
 @dataclass
@@ -46,7 +44,7 @@ class _Subject:
     changes: bool = False  # the row is a step
     wait: Mapping[str, Any] = field(default_factory=dict)  # the latest event of the row's wait
     passed: int = 0  # checks before its first line
-    safeguards: dict[str, str] = field(default_factory=dict)  # the results of `_SAFEGUARDS` that have no line yet
+    safeguards: dict[str, str] = field(default_factory=dict)  # the results of `SAFEGUARDS` that have no line yet
     titles: set[str] = field(default_factory=set)  # that have a line, in this direction
     has_line: bool = False
     is_going_back: bool = False
@@ -148,7 +146,7 @@ class ShortProgress:
             failure = self._end_line(subject, "✖", event["name"]) if subject.title else f"✖ {subject.name}  Failed: {event['name']}"
             return [failure]  # the error says why
         subject.passed += event["event"] == "check" and verdict == "ok" and not (subject.has_line or subject.row.title or subject.is_going_back)
-        if event["name"] in _SAFEGUARDS and verdict == "ok":
+        if event["name"] in SAFEGUARDS and verdict == "ok":
             subject.safeguards[event["name"]] = message
         if subject.row.quotes and message:
             subject.results.append(message.rpartition(", ")[2] if subject.row.only_the_end else message)
@@ -195,7 +193,7 @@ class ShortProgress:
     def _passed(self, subject: _Subject) -> list[str]:
         """Only the checks before the first change are counted. Later transitions repeat most of them."""
         texts = [count(subject.passed, "check") + " passed"] if subject.passed and not subject.has_line else []
-        texts += (subject.safeguards.pop(name) for name in _SAFEGUARDS if name in subject.safeguards)
+        texts += (subject.safeguards.pop(name) for name in SAFEGUARDS if name in subject.safeguards)
         subject.has_line |= bool(texts)
         return [f"✔ {subject.name}  {text}" for text in texts]
 

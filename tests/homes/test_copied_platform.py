@@ -191,6 +191,17 @@ def test_component_that_k3s_got_after_the_plan_blocks_until_it_is_decided(load):
     assert home.findings() == {}
 
 
+def test_operator_that_runs_an_app_cannot_be_left(load):
+    operator = workload("Deployment/monitoring/operator", image="quay.io/prometheus-operator/prometheus-operator:v0.86.2")
+    home = load("three-machines", "pantry", operator, manifest("Alertmanager/monitoring/alerts", {"replicas": 1}))
+    home.init()
+    add_to_plan(home, "components:\n  prometheus-operator: leave")
+    assert "leaves prometheus-operator, which runs the Alertmanager of alerts" in refusal(home)
+    old, new = fix_of(home, CHECK).split("`")[1::2]
+    (home.folder / "phases/migration.yaml").write_text(home.read("phases/migration.yaml").replace(old, new))
+    assert blocks(home, *FIRST_PHASE) == set()
+
+
 def test_no_app_stops_for_an_all_at_once_plan_without_the_copy(load):
     home = load("one-machine", "pantry", reloader())
     home.init(all_at_once=True)

@@ -169,6 +169,12 @@ def test_operator_of_the_monitoring_is_copied_and_its_alertmanager_and_grafana_m
     assert subjects.index("task/copy-platform") < subjects.index(f"app/{app.name}") < subjects.index("task/copy-helm-releases")
 
 
+def test_operator_that_an_alertmanager_needs_is_copied_without_a_question_however_it_was_installed(tmp_path):
+    home = home_with([workload("Deployment/edge/operator", image="prometheus-operator"), manifest("Alertmanager/edge/alerts")])
+    plan = plan_of(home, tmp_path, "leave")
+    assert (plan.left_components, copies(home)) == ((), {"Deployment/edge/operator"})
+
+
 def test_driver_is_copied_with_its_snapshot_controller():
     objects = application("nfs", *(workload(f"Deployment/nfs/{name}", image=name) for name in ("nfsplugin", "snapshot-controller")))
     assert copies(home_with(objects)) == {"Deployment/nfs/nfsplugin", "Deployment/nfs/snapshot-controller"}

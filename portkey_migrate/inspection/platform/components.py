@@ -75,8 +75,8 @@ def components_of(assignment: Assignment, terms: Terms) -> list[Component]:
     found = []
     for name, workloads in sorted(grouped((name_of(key), key) for key in products).items()):
         known = sorted({product.name: product for key in workloads if (product := products[key])}.values(), key=_precedence)
-        is_monitoring = name == _MONITORING[0] and not with_alertmanager.isdisjoint(map(installation_of, workloads))
-        needs_decision = not is_monitoring and (not known or any(product.acts_outside for product in known))
+        serves_an_alertmanager = bool(with_alertmanager) and _MONITORING[0] in (name, *(product.name for product in known))
+        needs_decision = not serves_an_alertmanager and (not known or any(product.acts_outside for product in known))
         component = Component(name, workloads, known, needs_decision, Way.COPIED)
         way = _way_of(component, assignment, terms)
         found.append(component._replace(way=way, needs_decision=needs_decision and way not in (Way.OWN, Way.ABSENT)))

@@ -120,7 +120,7 @@ class Exceptions:
             return False
         if kind == "FluxInstance":  # it would deploy the directory of K3s, so Git must not bring it either
             return False
-        carried = [component for component in self._controllers_of(key) if component.needs_decision and component.way is Way.COPIED]
+        carried = [component for component in self.controllers_of(key) if component.needs_decision and component.way is Way.COPIED]
         return any(products or self._has_credentials(key, *component.workloads) for component in carried)
 
     def _has_credentials(self, *keys: ObjectKey) -> bool:
@@ -140,7 +140,7 @@ class Exceptions:
             return True
         if products:  # monitors and rules do nothing without their Prometheus
             return not (any(map(self._arrives, products)) or group in self._copied_groups)
-        return not any(component.way in (Way.COPIED, Way.OWN) for component in self._controllers_of(key))
+        return not any(component.way in (Way.COPIED, Way.OWN) for component in self.controllers_of(key))
 
     def _arrives(self, product: Product) -> bool:
         """Whether Talos has a product, or gets it."""
@@ -150,7 +150,7 @@ class Exceptions:
     def _is_installed(self, product: str) -> bool:
         return any(installs(task, product) for task in self._terms.tasks)
 
-    def _controllers_of(self, key: ObjectKey) -> list[Component]:
+    def controllers_of(self, key: ObjectKey) -> list[Component]:
         """The components that are known to serve a custom resource, or whose roles name its API group."""
         group, kind = group_and_kind(key.kind)
         if products := products_of_kind(f"{kind}.{group}"):

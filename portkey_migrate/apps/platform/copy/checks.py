@@ -43,12 +43,12 @@ REPEAT = Fix(to_copy=f"migrate advance task {COPY_PLATFORM}")
 
 @check(for_tasks=True, real_case=_REAL_CASE, needs_target=False, sources=_SOURCES, settled_by=("commit",))
 def platform_can_be_copied(context: Context) -> CheckResult:
-    """The plan carries or leaves each component. Talos has the directories, the nodes and the kinds that the copies need."""
+    """The plan carries or leaves each component, but leaves no operator of an app. Talos has the directories, nodes and kinds for the copies."""
     if not has_copy_task(context.plan.tasks.values()):
         return skip("no task copies the platform", cluster="source")
     fates = read_fates(context)
     workloads = sorted(key for key in fates.to_copy if key.kind in BUILT_IN)
-    results = [*_undecided(fates), *_gated_kinds(fates, context), *_permissions(fates, context)]
+    results = [*_undecided(fates), *_left_operators(fates), *_gated_kinds(fates, context), *_permissions(fates, context)]
     for key in workloads if not is_platform_copied(context) or context.subject == _SUBJECT else ():
         results += [*_directories(key, fates, context), *_nodes(key, fates, context), *_volumes(key, fates, context), *_images(key, context)]
     copied = [component for component in fates.components if component.way is Way.COPIED]
@@ -61,6 +61,17 @@ def _undecided(fates: Fates) -> Iterator[CheckResult]:
         advice = FileEdit("add to phases/migration.yaml. With `leave` in place of `carry`, it ends with K3s:")
         what = f"the plan neither carries nor leaves {listed(names)}, which may act outside the cluster"
         yield block(what, [advice, *file_lines("components:", *(f"  {name}: carry" for name in names))])
+
+
+def _left_operators(fates: Fates) -> Iterator[CheckResult]:
+    """Without its operator, a custom resource would stop on K3s and never start on Talos."""
+    for name, app in fates.assignment.apps.items():
+        for key in (key for key in app.workloads if not is_kubernetes_group(group_and_kind(key.kind)[0])):
+            operators = fates.exceptions.controllers_of(key)
+            if operators and all(one.way is Way.LEFT for one in operators):
+                operator = operators[0].name
+                what = f"the plan leaves {operator}, which runs the {short_kind(key)} of {name}"
+                yield block(what, [FileEdit(f"in phases/migration.yaml, replace `{operator}: leave` with `{operator}: carry`")])
 
 
 def _gated_kinds(fates: Fates, context: Context) -> Iterator[CheckResult]:

@@ -8,6 +8,7 @@ from tests.homes.remedies import blocks, copies, fates, fix_of
 from tests.homes.test_whole_plan import remove_task
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, of_release, workload
+from tests.support.tuned_machine import annotations
 
 CHECK = "platform-can-be-copied"
 FIRST_PHASE = ("task", "platform-fits-talos")
@@ -179,6 +180,19 @@ def test_kind_behind_a_feature_gate_blocks_until_it_is_left_behind(load, machine
     lines = fix_of(home, CHECK).partition("phases/migration.yaml:\n")[2]
     add_to_plan(home, lines)
     assert home.findings() == {}
+
+
+@STRATEGIES
+@pytest.mark.parametrize("has_gated_object", [True, False])
+def test_talos_gets_the_gates_of_k3s_only_for_an_object_that_needs_them(load, machines, all_at_once, has_gated_object):
+    version = "admissionregistration.k8s.io/v1alpha1"
+    policy = manifest("MutatingAdmissionPolicyBinding.admissionregistration.k8s.io//mover", {"policyName": "mover"}) | {"apiVersion": version}
+    home = load(machines, "pantry", reloader(), *([policy] if has_gated_object else []))
+    gates = ("feature-gates=MutatingAdmissionPolicy=true", f"runtime-config={version}=true")
+    home.k3s.all("Node")[0]["metadata"]["annotations"] = annotations(*(f"--kube-apiserver-arg={gate}" for gate in gates))
+    home.init(all_at_once=all_at_once)
+    assert (home.folder / "talos/feature-gates.yaml").exists() == has_gated_object
+    assert (home.findings() == {}) == has_gated_object
 
 
 def test_component_that_k3s_got_after_the_plan_blocks_until_it_is_decided(load):

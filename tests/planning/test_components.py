@@ -175,6 +175,13 @@ def test_operator_that_an_alertmanager_needs_is_copied_without_a_question_howeve
     assert (plan.left_components, copies(home)) == ((), {"Deployment/edge/operator"})
 
 
+def test_device_plugin_that_an_operator_runs_is_copied_without_a_question(tmp_path):
+    plugin = manifest("GpuDevicePlugin.deviceplugin.intel.com//sample")
+    home = home_with([plugin, workload("DaemonSet/gpu/intel-gpu-plugin", image="intel/intel-gpu-plugin", owner=plugin)])
+    assert plan_of(home, tmp_path, "leave").left_components == ()
+    assert copies(home) == {"GpuDevicePlugin.deviceplugin.intel.com/sample"}
+
+
 def test_driver_is_copied_with_its_snapshot_controller():
     objects = application("nfs", *(workload(f"Deployment/nfs/{name}", image=name) for name in ("nfsplugin", "snapshot-controller")))
     assert copies(home_with(objects)) == {"Deployment/nfs/nfsplugin", "Deployment/nfs/snapshot-controller"}

@@ -78,3 +78,9 @@ def group_and_kind(name: str) -> tuple[str, str]:
 def is_kubernetes_group(group: str) -> bool:
     """Whether an API group is part of Kubernetes itself."""
     return group in _KUBERNETES
+
+
+def is_prerelease(api_version: str) -> bool:
+    """Kubernetes serves such a version of its own kinds only behind a feature gate."""
+    version = api_version.rpartition("/")[2]
+    return "alpha" in version or "beta" in version

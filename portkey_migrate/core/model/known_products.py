@@ -117,7 +117,7 @@ ROWS = (
             title="Sealed Secrets", versioned_image="controller"),
     Product("csi-driver-smb", "smbplugin", drivers={"*smb.csi.k8s.io": "smb"}),
     Product("node-feature-discovery", "node-feature-discovery", groups="nfd.k8s-sigs.io"),
-    Product("device-plugin", "*-device-plugin intel-gpu-plugin intel-deviceplugin-operator"),
+    Product("device-plugin", "*-device-plugin intel-gpu-plugin intel-deviceplugin-operator", groups="deviceplugin.intel.com"),
     Product("reflector", "emberstack/kubernetes-reflector kubernetes-replicator"),
     Product("reloader", "stakater/reloader"),
     Product("keda", "kedacore/*", groups="keda.sh", title="KEDA"),

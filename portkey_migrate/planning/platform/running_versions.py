@@ -17,6 +17,8 @@ from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.k3s.products import component_of
 
+AS_ON_K3S = "as on K3s"
+
 
 def kubernetes_for_talos(home: Home) -> tuple[str, str]:
     """The version of Kubernetes for a new cluster, and the reason."""
@@ -25,7 +27,7 @@ def kubernetes_for_talos(home: Home) -> tuple[str, str]:
         return f"v1.{newest}.0", f"Talos {PROPOSED_TALOS} runs no newer minor version"
     if minor(on_k3s) < max((1, oldest), OLDEST_KUBERNETES_OF_CILIUM):
         return VERSIONS["kubernetes"].proposed, f"Talos or Cilium does not support {on_k3s or 'the version'} of K3s"
-    return on_k3s, "as on K3s"
+    return on_k3s, AS_ON_K3S
 
 
 def _kubernetes_of(cluster: Contents) -> str:

@@ -8,12 +8,14 @@ from typing import NamedTuple
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, is_prerelease
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.nodes.devices import NVIDIA_LABEL
 from portkey_migrate.machines.talos import links, options
-from portkey_migrate.planning.home import Home
+from portkey_migrate.planning.home import Home, once_per_home
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.planning.k3s.networks import networks_of
+from portkey_migrate.planning.platform.running_versions import AS_ON_K3S, kubernetes_for_talos
 from portkey_migrate.systems.talos import flags, vlans
 from portkey_migrate.systems.talos.documents import Document
 from portkey_migrate.systems.talos.schematics import NVIDIA_PATCH
@@ -26,6 +28,7 @@ _FOR_NVIDIA = {
         "nodeLabels": {NVIDIA_LABEL: "true"},
     }
 }
+_ABOUT_GATES = "K3s has objects whose kinds need these. Check them if you raise `target.kubernetes`: the API server does not start with an unknown gate."
 
 
 class Patch(NamedTuple):
@@ -45,11 +48,19 @@ def patches_of(home: Home, machine: Machine) -> list[Patch]:
     of_vlans = vlans.patch(machine.facts.hardware, machine.address, str(networks_of(home.source).pods))
     patches = [
         Patch("talos/control-plane-flags.yaml", "The flags of K3s' servers that are safe on Talos.", flags.patch(of_cluster)),
+        Patch("talos/feature-gates.yaml", _ABOUT_GATES, flags.gates(of_cluster) if _needs_the_gates_of_k3s(home) else []),
         Patch(f"talos/kubelet-{name}.yaml", f"The flags of the kubelet on {name} that are safe on Talos.", flags.patch(of_kubelet)),
         Patch(NVIDIA_PATCH, "For the nodes with a GPU of NVIDIA.", [_FOR_NVIDIA] if machine in home.with_nvidia else []),
         Patch(f"talos/vlans-{name}.yaml", f"The VLANs of {name}, as on K3s. net0 is the card with the node's address.", [*of_vlans]),
     ]
     return [patch for patch in patches if patch.documents]
+
+
+@once_per_home
+def _needs_the_gates_of_k3s(home: Home) -> bool:
+    """Whether K3s has an object of a gated kind, and Talos gets the same version of Kubernetes."""
+    built_in = (found for key, found in home.source.cluster.items() if is_kubernetes_group(group_and_kind(key.kind)[0]))
+    return kubernetes_for_talos(home)[1] == AS_ON_K3S and any(is_prerelease(found["apiVersion"]) for found in built_in)
 
 
 def files(home: Home) -> dict[str, str]:

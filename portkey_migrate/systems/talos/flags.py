@@ -31,7 +31,7 @@ API_SERVER = Program(
     "cluster.apiServer.extraArgs",
     "KubeAPIServerConfig",
     carried=r"(oidc-(issuer-url|client-id|(username|groups)-(claim|prefix)|required-claim|signing-algs)"
-    r"|service-node-port-range|default-(not-ready|unreachable)-toleration-seconds|event-ttl|request-timeout)=.*",
+    r"|service-node-port-range|default-(not-ready|unreachable)-toleration-seconds|enable-aggregator-routing|event-ttl|request-timeout)=.*",
     needless=r"anonymous-auth=false|enable-admission-plugins=NodeRestriction|audit-log-(path|max\w+)=.*",
 )
 KUBELET = Program(
@@ -64,6 +64,7 @@ _OIDC = "oidc-"
 #: Flags that are carried all or not at all. A part of OIDC could admit more users, and the kubelet refuses thresholds that do not fit each other.
 _GROUPS = (rf"{_OIDC}.*", r"(image-gc-|eviction-|config(-dir)?=).*")
 _SYSCTLS = "allowed-unsafe-sysctls"
+_GATES = ("feature-gates", "runtime-config")
 
 
 class Flag(NamedTuple):
@@ -114,6 +115,12 @@ def carried(flags: Sequence[Flag]) -> list[Flag]:
 def patch(flags: Sequence[Flag]) -> list[Document]:
     """The patch with those that are carried."""
     return merged([*map(_part, carried(flags))])
+
+
+def gates(flags: Sequence[Flag]) -> list[Document]:
+    """The patch with which the API server has the same alpha and beta kinds. It fits only the same minor version of Kubernetes."""
+    values = grouped((flag.name, flag.value) for flag in flags if flag.program == API_SERVER and flag.name in _GATES)
+    return merged([_part(Flag(API_SERVER, name, ",".join(of_flag))) for name, of_flag in values.items()])
 
 
 def _part(flag: Flag) -> Document:

@@ -20,7 +20,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, Fixes, file_lines
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, is_prerelease
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.text import count, listed
@@ -76,8 +76,9 @@ def _left_operators(fates: Fates) -> Iterator[CheckResult]:
 
 def _gated_kinds(fates: Fates, context: Context) -> Iterator[CheckResult]:
     built_in = sorted(key for key in fates.to_copy if is_kubernetes_group(group_and_kind(key.kind)[0]) and key in fates.assignment.objects)
-    for (kind, version), keys in grouped(((key.kind, fates.assignment.objects[key]["apiVersion"]), key) for key in built_in).items():
-        if is_behind_a_gate(kind, version, context):
+    for version, of_version in grouped((fates.assignment.objects[key]["apiVersion"], key) for key in built_in).items():
+        if keys := [key for key in of_version if is_behind_a_gate(key.kind, version, context)]:
+            kind = keys[0].kind
             given_up = file_lines("leave-behind:", "  objects:", *(f"  - {key.as_in_plans}" for key in keys))
             fix = [*how_to_open_gate(kind, version), FileEdit("or add to phases/migration.yaml:"), *given_up]
             yield block(f"the platform has a {kind}, and Talos serves {version} only behind a feature gate", fix)
@@ -85,7 +86,7 @@ def _gated_kinds(fates: Fates, context: Context) -> Iterator[CheckResult]:
 
 def is_behind_a_gate(kind: str, version: str, context: Context) -> bool:
     """Whether a kind of Kubernetes has an alpha or beta version that Talos does not serve, or that no patch of the plan turns on."""
-    if "alpha" not in version and "beta" not in version:
+    if not is_prerelease(version):
         return False
     if context.has_target:
         served = kube_of(context, "target").catalog.find(kind)

@@ -173,4 +173,4 @@ def test_home_with_argo_cd_is_rebuilt(tmp_path, installed, site, end_of_home):
     page = finish(home)
     rebuild(home, page, sync_cilium)
     assert ask("GET", "http://wiki.home.arpa/").content["says"] == sha256(INLINE_VALUE.encode()).hexdigest()
-    assert page["needs"]["objects"] == ["Application argocd/certs", "Application argocd/wiki", "Secret argocd/home"]
+    assert page["needs"]["objects"] == ["Application argocd/certs", "Application argocd/wiki", "Secret argocd/argocd-secret", "Secret argocd/home"]

@@ -28,7 +28,9 @@ _FOR_NVIDIA = {
         "nodeLabels": {NVIDIA_LABEL: "true"},
     }
 }
-_ABOUT_GATES = "K3s has objects whose kinds need these. Check them if you raise `target.kubernetes`: the API server does not start with an unknown gate."
+_ABOUT_GATES = (
+    "K3s has objects whose kinds need these. Check them if you raise `target.kubernetes`: the API server does not start with an unknown gate."
+)
 
 
 class Patch(NamedTuple):

@@ -59,8 +59,8 @@ class ArgoCdHome(OwnClusters):
         wait_for("the apps on K3s", lambda: argocd.synced(self.source) >= {"certs", *APPS})
 
     def list_on_talos(self, app):
-        """Gives Talos the ApplicationSet of the shipped plan, with one app of this repository."""
-        manifest = yaml.safe_load((programs.REPOSITORY / "talos" / "apps.yaml").read_text())
+        """Gives Talos the ApplicationSet of the example plan of 0.4.0, with one app of this repository."""
+        manifest = yaml.safe_load((programs.REPOSITORY / "tests/releases/9ab15901/shipped/talos/apps.yaml").read_text())
         manifest["spec"]["generators"] = [{"list": {"elements": [{"name": app, "path": f"apps/{app}"}]}}]
         manifest["spec"]["template"]["spec"]["source"] |= {"repoURL": argocd.URL, "targetRevision": "main"}
         self.target.kubectl("apply", "--server-side", "--filename=-", stdin=yaml.safe_dump(manifest))

@@ -3,6 +3,7 @@
 import pytest
 import yaml
 
+from portkey_migrate.planning.platform.cilium import VALUES
 from tests.homes.remedies import copies
 from tests.support.manifests import manifest, workload
 
@@ -103,7 +104,7 @@ def test_evening_is_blocked_while_cilium_would_ignore_the_copy(load):
     assert home.findings() == {}
 
 
-def test_home_without_gateways_and_vpn_gets_the_usual_values(load, repo):
+def test_home_without_gateways_and_vpn_gets_the_usual_values(load):
     home = load("three-machines", workload("Deployment/default/notes"))
     home.init()
-    assert home.read("talos/cilium.yaml") == (repo / "talos" / "cilium.yaml").read_text()
+    assert home.read("talos/cilium.yaml") == VALUES.read_text()

@@ -32,7 +32,6 @@ from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.machines.talos.disks import disk_for, image_bytes
 from portkey_migrate.planning.files import relocations
 from portkey_migrate.planning.files.connection_wait import connection_wait_lines
-from portkey_migrate.planning.files.example import example_folder
 from portkey_migrate.planning.files.folders import may_keep_a_disk, method_line, volume_lines
 from portkey_migrate.planning.files.phases import Phase, Row, phases
 from portkey_migrate.planning.home import Home, left_out
@@ -358,7 +357,7 @@ def _manifests(home: Home) -> Iterator[tuple[str, str]]:
     if metallb := next((release for release in charts.releases(home) if release.component.name == "metallb"), None):
         yield "talos/addresses.yaml", _documents(_ADDRESSES, talos_pools.for_metallb(home, metallb.namespace))
     if home.converts_machines:
-        values = (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8") + cilium.values_of_the_home(home)
+        values = cilium.values_of_the_home(home)
         if addresses := cilium.published_definitions(home).values():
             lines = ["# The CRDs of the Gateway API that Cilium needs.", "resources:", *(f"  - {value(address)}" for address in addresses)]
             yield f"{cilium.SOURCES_OF_DEFINITIONS}/kustomization.yaml", _text(lines)

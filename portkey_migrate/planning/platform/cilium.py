@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from pathlib import Path
 
 from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.core.cluster.programs import image_name
@@ -22,6 +23,8 @@ from portkey_migrate.systems.cilium import USUAL_NODE_PORTS
 from portkey_migrate.traffic.addresses.closed_ports import ports_of_nodes, value_that_opens
 from portkey_migrate.traffic.addresses.pools import addresses_of_machines
 
+#: The values that each home gets.
+VALUES = Path(__file__).with_name("cilium_values.yaml")
 #: A kustomization with the addresses of the CRDs of the Gateway API, and the file into which they are downloaded.
 SOURCES_OF_DEFINITIONS = "talos/gateway-api"
 DEFINITIONS_FILE = f"{SOURCES_OF_DEFINITIONS}/downloaded.yaml"
@@ -63,7 +66,7 @@ def _typed(text: str) -> bool | int | str:
 
 
 def values_of_the_home(home: Home) -> str:
-    """The lines that talos/cilium.yaml has beyond those of each home."""
+    """The text of talos/cilium.yaml."""
     settings = cilium_settings(home.source)
     lines = []
     if gateways(home):
@@ -74,7 +77,7 @@ def values_of_the_home(home: Home) -> str:
     ports = ports_of_nodes(home.assignment, addresses_of_machines(home.assignment), serves_at_nodes=serves_at_nodes(home))
     if closed := [str(number) for number in sorted({port.number for port in ports}) if number in USUAL_NODE_PORTS]:
         lines.append(f"{value_that_opens(ports, home.assignment)} # else Cilium keeps port {listed(closed)} of the nodes closed")
-    return "".join(f"{line}\n" for line in lines)
+    return VALUES.read_text(encoding="utf-8") + "".join(f"{line}\n" for line in lines)
 
 
 def _forwarders(home: Home) -> list[str]:

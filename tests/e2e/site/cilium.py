@@ -9,6 +9,7 @@ import os
 
 import yaml
 
+from portkey_migrate.planning.platform.cilium import VALUES
 from tests.e2e import programs
 from tests.e2e.site.network import run
 
@@ -18,7 +19,7 @@ assert NETWORK in ("cilium", "kube-proxy"), f"NETWORK is {NETWORK!r}, but takes 
 #: For helm's `--set`, to try the settings of an owner's own Cilium.
 OWN_VALUES = os.environ.get("CILIUM_VALUES", "")
 
-VALUES_OF_INIT = programs.REPOSITORY / "talos" / "cilium.yaml"
+VALUES_OF_INIT = VALUES
 #: On the node. The chart's own folders for the plugin would be those of the computer.
 PLUGINS, PLUGIN_SETTINGS = "/var/lib/cni/bin", "/run/cni-settings"
 CAPABILITIES = yaml.safe_load(VALUES_OF_INIT.read_text())["securityContext"]["capabilities"]

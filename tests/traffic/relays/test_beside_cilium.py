@@ -8,16 +8,16 @@ import yaml
 
 from portkey_migrate.core.model import Observation
 from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.planning.platform.cilium import VALUES
 from portkey_migrate.traffic.recipe import Traffic
 from portkey_migrate.traffic.relays import haproxy
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntranceSecret
 from portkey_migrate.traffic.relays.open_connections import KeepConnections
 from portkey_migrate.traffic.relays.policies import MakeToPolicy
-from tests.support.lab_operator import REPO
 from tests.support.manifests import manifest, website, workload
 from tests.support.two_clusters import TwoClusters, controller
 
-SETTINGS_OF_INIT = yaml.safe_load((REPO / "talos" / "cilium.yaml").read_text())["extraConfig"]
+SETTINGS_OF_INIT = yaml.safe_load(VALUES.read_text())["extraConfig"]
 ONE_POD = {"app": "wiki", "statefulset.kubernetes.io/pod-name": "wiki-0"}
 
 

@@ -6,10 +6,12 @@ from collections.abc import Iterator
 
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
 from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
+from portkey_migrate.apps.platform.copy.records import drift_of_copy, read_records
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, arguments
-from portkey_migrate.core.model import CLUSTERS, value_at
+from portkey_migrate.core.model import CLUSTERS, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.objects import writers
@@ -48,9 +50,15 @@ def make_equal(original: Object, copy: Object, context: Context) -> Iterator[Fix
 
 def _copy_changed_stores(context: Context) -> Iterator[Fix]:
     for task in context.plan.tasks.values():
-        stores = (key for key in map(ObjectKey.parse, task.copies) if "SecretStore" in key.kind)
-        if any(drift_of(key, context) is Drift.OUTDATED for key in stores):
+        if Drift.OUTDATED in _drifts_of_stores(task, context):
             yield Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
+
+
+def _drifts_of_stores(task: Task, context: Context) -> Iterator[Drift]:
+    if task.method == COPY_PLATFORM:
+        records = read_records(context)
+        return (drift_of_copy(key, records, context) for key in records.copies if "SecretStore" in key.kind)
+    return (drift_of(key, context) for key in map(ObjectKey.parse, task.copies) if "SecretStore" in key.kind)
 
 
 def _forget_requests(original: Object, context: Context) -> Iterator[Fix]:

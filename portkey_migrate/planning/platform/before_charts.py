@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from portkey_migrate.core.model import flatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.known_products import products_of_kind
@@ -13,7 +14,7 @@ from portkey_migrate.inspection.objects.object_rules import in_order
 from portkey_migrate.inspection.platform.fates import DEFINITION
 from portkey_migrate.inspection.storage.ways import LONGHORN
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.platform import charts, cilium, copied
+from portkey_migrate.planning.platform import charts, cilium, copied, rook
 from portkey_migrate.planning.platform.longhorn_values import backup_secrets
 from portkey_migrate.planning.platform.releases import Release, deployer_of
 from portkey_migrate.systems.helm import texts_in
@@ -27,11 +28,11 @@ def gateway_api(home: Home) -> list[ObjectKey]:
 
 
 def definitions(home: Home) -> list[ObjectKey]:
-    """The CRDs of the kinds that each release has on K3s, unless a release before it brings them."""
+    """The CRDs of the kinds that each release has on K3s, unless a release before it brings them. Rook gets no pools."""
     index = home.assignment.index
     releases = charts.releases(home)
     custom = (key for key in index.keys if releases and key not in index.owners and not is_kubernetes_group(group_and_kind(key.kind)[0]))
-    used = {(deployer_of(key, home), key.kind) for key in custom}
+    used = {(deployer_of(key, home), key.kind) for key in custom if key.kind == rook.CLUSTER or not key.kind.endswith(rook.GROUP)}
     needed: set[ObjectKey] = set()
     for place, release in enumerate(releases):
         found = {_definition_of(kind, home) for deployer, kind in used if deployer is not None and deployer == release.deployer}
@@ -75,8 +76,10 @@ def named_objects(home: Home) -> list[ObjectKey]:
 
 def _named_in(release: Release, home: Home) -> Iterator[ObjectKey]:
     """Each chart has its own fields for them. One word, such as `loki`, is no reference to the Secret loki/loki of an app."""
-    texts = " ".join(texts_in(release.values))
-    words = set(re.split("[/=]", "/".join(texts_in(release.values))))
+    replaced = {path for path, _, _ in rook.without_pools(release, home)}
+    values = [value for path, value in flatten(release.values).items() if path not in replaced]
+    texts = " ".join(texts_in(values))
+    words = set(re.split("[/=]", "/".join(texts_in(values))))
     for key in home.assignment.index.of_kind(*_NAMED_BY_VALUES):
         is_elsewhere = key.namespace in words and (key.name != key.namespace or f"{key.name}/{key.name}" in texts)
         if key.name in words and (key.namespace in ("", release.namespace) or is_elsewhere):

@@ -8,10 +8,9 @@ from __future__ import annotations
 import os
 import pty
 import sys
-import textwrap
 import time
 from dataclasses import dataclass
-from itertools import takewhile
+from itertools import dropwhile, takewhile
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +30,7 @@ APPS = {"speedtest": "without data", "vaultwarden": "with a volume on Ceph"}
 _SHOWN = ("vaultwarden", 1)  # the move whose output is shown: the first cutover with a downtime
 _REFUSED = ("vaultwarden", 0)  # the move that first meets a stale backup
 _UNTIL_NEXT_BACKUP = 7 * 3600  # seconds; that of vaultwarden runs every six hours
+_LINES_OF_THE_REPORT = 5
 _STDOUT = terminal_of(sys.stdout)  # before `main` changes the environment
 
 
@@ -41,28 +41,28 @@ class DemoScreen:
     rehearsal: run.RunningRehearsal
 
     def run_command(self, verb: str, subject: str, *, shows_output: bool = False, refusal: int | None = None) -> bool:
-        """Returns whether the command has succeeded, or has ended with the status of the expected `refusal`. A failure shows its output."""
+        """Returns whether the command has succeeded, or has ended with the status of the expected `refusal`. Of that, it shows the cause."""
         argv = (verb, *subject.split("/"), *(["-y"] if shows_output else []))
         result, progress = self._run(argv, refusal)
         users = self.rehearsal.lab.ask("users").get(subject.removeprefix("app/"))
         serves = f", {SIDES[users['serves']]}" if users is not None else ""
         _write(f"$ migrate {' '.join(argv):<34} # {self.rehearsal.state_of(subject)}{serves}")
-        if shows_output or result.code:
+        if result.code == refusal:
+            _write(*takewhile(lambda line: not line.lstrip().startswith("fix "), dropwhile(lambda line: "PKM-" not in line, progress)))
+        elif shows_output or result.code:
             _write(*progress, *(result.out.splitlines() if result.code else []))
         return result.code == (refusal or 0)
 
     def show_report(self) -> bool:
-        """Only its beginning, which tells the team what happens next."""
+        """Only its beginning, up to the app that moves next."""
         result, _ = self._run(("report",))
-        beginning = takewhile(lambda line: not line.startswith("Products:"), result.out.splitlines())
-        lines = (textwrap.fill(line, 80, subsequent_indent="  ") for line in beginning if line and "This is the lab" not in line)
-        _write("", f"$ {'migrate report':<42} # Markdown for the team", *lines, "…")
+        lines = [line for line in result.out.splitlines() if line and "This is the lab" not in line]
+        _write(f"$ {'migrate report':<42} # the first lines, for the team", *lines[1:_LINES_OF_THE_REPORT])
         return result.code == 0
 
     def show_stale_backup(self, app: str) -> bool:
         """Returns whether the move was refused. The next scheduled backup then succeeds."""
         self.rehearsal.lab.ask("scenario", name="backup-31h-old", app=app)
-        _write("(its backups have failed since yesterday)")
         is_refused = self.run_command("advance", f"app/{app}", refusal=Blocked.exit)
         self.rehearsal.lab.ask("advance", seconds=_UNTIL_NEXT_BACKUP)
         _write(f"({_UNTIL_NEXT_BACKUP // 3600} hours later, VolSync has made a new backup)")
@@ -112,7 +112,7 @@ def run_demo(rehearsal: run.RunningRehearsal) -> bool:
     _write("Two simulated clusters, with users who write. Your clusters are not touched.")
     rehearsal.lab.ask("advance", seconds=run.WARM_UP_SECONDS)
     for app, kind in APPS.items():
-        _write("", f"{app}, {kind}: to Talos, back to K3s, and to Talos again")
+        _write(f"{app}, {kind}: to Talos, back to K3s, and to Talos again")
         moves = (("advance", "prepared"), ("advance", "protected"), ("rollback", "prepared"), ("advance", "protected"))
         for number, (verb, state) in enumerate(moves):
             if verb == "advance" and not screen.prepare_move(app):

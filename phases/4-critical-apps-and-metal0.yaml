@@ -18,9 +18,10 @@ do:
   - [{ app: renovate }, { app: k8s-runners }, { app: zerotier }, { app: monitoring-system }]
   - app: external-dns
   - app: cloudflared # only one cluster can use the tunnel
+  - task: git-takes-over # waits until you have committed what `migrate git` writes. In the lab, delete this line
   - task: move-ingress-address # moves 192.168.0.224 to Talos
   - task: k3s-may-end
-    ask: "K3s ends when metal0 is converted. To roll back an app after that, K3s has to be started first. Does each app work on Talos?"
+    ask: "K3s ends when metal0 is converted. After that, an app can return only if the disk of K3s was kept. Does each app work on Talos?"
   - { node: metal0, to: joined }
 
 done-when: [talos-etcd-has-3-of-3, talos-nodes-are-ready, addresses-have-one-owner]

@@ -7,9 +7,6 @@ do:
   - task: settle-load-balancer-pool # Talos gets the whole range that K3s had
     run: [kubectl, --context, "{target}", apply, --server-side, --filename, "{plan}/talos/load-balancer-final.yaml"]
     done: [kubectl, --context, "{target}", get, ciliumloadbalancerippool/production]
-  - task: argocd-under-its-own-name
-    run: [helm, upgrade, --install, argocd, "{repo}/bootstrap/argocd", --dependency-update, --namespace, argocd, --set, argo-cd.global.domain=argocd.themainfreak.com, --kube-context, "{target}"]
-    done: [kubectl, --context, "{target}", --namespace=argocd, wait, "--for=jsonpath={.data.url}=https://argocd.themainfreak.com", configmap/argocd-cm, --timeout=5s]
   - task: docs-are-updated
     ask: "Do CLUSTER.md, the runbook and the inventory describe the current cluster?"
   - task: no-problem-for-a-week

@@ -3,6 +3,7 @@
 defaults:
   outage: 5m
   soak: 48h
+  trial: run # starts each app on a copy of its data before its downtime
   at-once: { prepare: 4, cutover: 1 }
 
 apps:
@@ -27,9 +28,6 @@ apps:
   grafana:
     method: stateless
     tell: "You may have to sign in again."
-  loki:
-    method: stateless
-    tell: "Old log lines may be missing for a moment."
 
   # ---- apps with Ceph RBD volumes; both clusters use the same volume ----
   actualbudget: # it has a volume, but no backup
@@ -127,6 +125,9 @@ apps:
   global-secrets:
     method: singleton
     needs: { app/vaultwarden: committed }
+  loki:
+    method: singleton
+    tell: "Old log lines may be missing for a moment."
   renovate:
     method: singleton
   k8s-runners:
@@ -136,8 +137,7 @@ apps:
     tell: "Remote access is interrupted for about a minute."
   monitoring-system: # Prometheus runs on both clusters, but two Alertmanagers would send each alert twice
     method: singleton
-    members: [alertmanager]
-    installed: true # by install-monitoring-system
+    select: [{ namespace: monitoring-system }] # with the exporters
   external-dns:
     method: singleton
   cloudflared:

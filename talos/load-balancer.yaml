@@ -1,7 +1,7 @@
 # Addresses of Services on Talos while K3s still uses its own range, 192.168.0.224/27.
 apiVersion: cilium.io/v2alpha1
 kind: CiliumLoadBalancerIPPool
-metadata: { name: temporary }
+metadata: { name: talos }
 spec:
   blocks: [{ cidr: 192.168.0.160/27 }]
 ---

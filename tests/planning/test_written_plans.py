@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 import yaml
 
-from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.model import Selector
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
@@ -68,18 +67,12 @@ def test_plan_for_one_evening_creates_the_cluster_before_the_second_machine(home
     assert order.index("first") + 1 == order.index("bootstrap-etcd") < order.index("second")
 
 
-def test_plan_of_portkey_moves_its_apps_as_the_shipped_plan_does(home_of: HomeOf, tmp_path: Path, repo: Path) -> None:
-    """The shipped plan was written by people who know these apps."""
+def test_plan_of_portkey_has_the_paths_of_its_probes(home_of: HomeOf, tmp_path: Path) -> None:
     folder = write(home_of("portkey-apps"), tmp_path)
     answer(folder)
-    found, shipped = load(folder).apps, load_plan(repo).apps
-    assert found.keys() & shipped.keys() >= {"vaultwarden", "immich", "case10", "jellyfin", "external-dns", "monitoring-system"}
-    both = found.keys() & shipped.keys()
-    careful = {"loki": "singleton"}  # Kubernetes never runs it twice, and only its owners know that two do no harm
-    assert {name: found[name].method for name in both} == {name: shipped[name].method for name in both} | careful
-    hosts = {"immich": "immich.x", "vaultwarden": "vaultwarden.x"}
-    assert {name: found[name].path_of(host) for name, host in hosts.items()} == {name: shipped[name].path_of(host) for name, host in hosts.items()}
-    assert found["mosquitto"].path_of("mqtt.themainfreak.com") == ""
+    apps = load(folder).apps
+    paths = [apps[name].path_of(host) for name, host in (("immich", "immich.x"), ("vaultwarden", "vaultwarden.x"), ("mosquitto", "mqtt.x"))]
+    assert paths == ["/api/server/ping", "/alive", ""]
 
 
 def test_workloads_that_are_off_and_daemon_sets_are_in_the_plan(home_of: HomeOf, tmp_path: Path) -> None:

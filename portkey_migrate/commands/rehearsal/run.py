@@ -16,6 +16,7 @@ from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.model import API_VERSION, App, Plan
 from portkey_migrate.core.steps import Step
+from portkey_migrate.inspection.nodes.waiting import unaccepted_waits
 from portkey_migrate.journal import state_files
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import faults
@@ -380,8 +381,14 @@ def apps_to_judge(rehearsal: RunningRehearsal) -> list[dict[str, Any]]:
     for subject in dict.fromkeys(name for name in names if name.startswith("app/")):
         app = rehearsal.plan.apps[subject.partition("/")[2]]
         state = entries[subject].state if subject in entries else subjects.lifecycle(subject).first
-        out.append(app_to_judge(app, state) | _after_relocations(rehearsal, app.name, entries))
+        out.append(app_to_judge(app, state) | _after_relocations(rehearsal, app.name, entries) | {"may_wait": _may_wait(rehearsal, app.name)})
     return out
+
+
+def _may_wait(rehearsal: RunningRehearsal, app: str) -> bool:
+    """Whether the rehearsal drains machines, and the plan accepts that this leaves the app without a node."""
+    plan = rehearsal.plan
+    return moves_machines(rehearsal.request.subject) and any(not unaccepted_waits(plan, node, [app], app, app) for node in plan.nodes)
 
 
 def _after_relocations(rehearsal: RunningRehearsal, app: str, entries: dict[str, Any]) -> dict[str, Any]:

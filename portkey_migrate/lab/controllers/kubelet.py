@@ -21,7 +21,7 @@ from portkey_migrate.lab.objects.store import Object, has_ended, timestamp
 from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.folders import place
 from portkey_migrate.lab.storage.volumes import claims, image_of, is_bound, node_ip, volume_of, volume_users, written_folders
-from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import START, Simulation
 
 _DEVICE_RETRY = 10.0  # seconds until a program that needs a device looks for it again
 
@@ -167,7 +167,7 @@ class Kubelets(Controller):
                 message = f"0/{len(nodes)} nodes are available: pod has unbound immediate PersistentVolumeClaims."
             self.set_conditions(world, pod, {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message})
             return None
-        chosen = self._choose_node(world, pod, free)
+        chosen = self._choose_node(world, pod, self._first_with_device(world, pod, free) or free)
         new_conditions = updated_conditions(pod, {"type": "PodScheduled", "status": "True"}, time=timestamp(now))
         self.replace(world, {**pod, "spec": {**pod["spec"], "nodeName": chosen}, "status": {**pod["status"], "conditions": new_conditions}})
         return None
@@ -177,6 +177,11 @@ class Kubelets(Controller):
         part = part_of(world.environment.facts, pod) if self.cluster == "source" else {}
         of_claims = (part.get("volumes-on", {}).get(f"{pod['metadata']['namespace']}/{claim}") for claim in claims(pod))
         return [node for node in (*of_claims, *(volume.get("node") for volume in volumes_of_part(part))) if node in free]
+
+    def _first_with_device(self, world: Simulation, pod: Object, free: list[str]) -> list[str]:
+        """Before the first command, the owner has seen to it that a Pod without a selector runs where its USB device is."""
+        device = part_of(world.environment.facts, pod).get("device")
+        return [node for node in free if device and world.now < START and world.usb.reaches(node, device)]
 
     def _choose_node(self, world: Simulation, pod: Object, free: list[str]) -> str:
         """Prefers nodes without another Pod of the app, then those that have the image (ImageLocality), then the emptiest one."""

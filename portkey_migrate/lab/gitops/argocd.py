@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from typing import Any
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, owner_name, owner_reference
@@ -321,7 +322,9 @@ class ApplicationSets(Controller):
             git = generator.get("git")
             if git:
                 for path in sorted(world.environment.git.revisions.get(git["revision"], {})):
-                    yield {"name": path.rpartition("/")[2], "path": path}
+                    matching = [rule for rule in git["directories"] if fnmatchcase(path, rule["path"])]
+                    if matching and not any(rule.get("exclude") for rule in matching):
+                        yield {"name": path.rpartition("/")[2], "path": path}
 
     def _restore(self, world: Simulation, appset: Object, current: Object, desired: Object) -> None:
         """Reverts all that the ApplicationSet does not ignore, including a paused sync (facts/argo-cd#changes-to-generated-applications)."""

@@ -114,6 +114,7 @@ class Workload(NamedTuple):
     name: str  # "{name}" is the release's full name
     host: bool = False  # uses the host's network, paths or privileges, which the profile `baseline` forbids
     label: tuple[str, str] | None = None  # an additional label of its Pods
+    image: str = ""  # without its tag; "": one of the lab's registry, which `migrate` knows as no product
 
 
 @dataclass(frozen=True)
@@ -220,9 +221,10 @@ COMPONENTS: dict[str, Component] = {one.chart: one for one in (
         objects=cilium_objects,
     ),
     Component("kubelet-csr-approver", "https://postfinance.github.io/kubelet-csr-approver", (Workload("Deployment", "{name}"),)),
-    Component("rook-ceph", _ROOK, (Workload("Deployment", "rook-ceph-operator"),), defines=("CephCluster",), defined_in="templates",
-              switch=("crds.enabled", True), controllers=(CephClusters,)),
-    Component("rook-ceph-cluster", _ROOK, (Workload("DaemonSet", "csi-rbdplugin", host=True),), uses=("CephCluster",), objects=_rook_objects),
+    Component("rook-ceph", _ROOK, (Workload("Deployment", "rook-ceph-operator", image="docker.io/rook/ceph"),), defines=("CephCluster",),
+              defined_in="templates", switch=("crds.enabled", True), controllers=(CephClusters,)),
+    Component("rook-ceph-cluster", _ROOK, (Workload("DaemonSet", "csi-rbdplugin", host=True, image="quay.io/cephcsi/cephcsi"),),
+              uses=("CephCluster",), objects=_rook_objects),
     Component("csi-driver-nfs", "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts",
               (Workload("DaemonSet", "csi-nfs-node", host=True), Workload("Deployment", "csi-nfs-controller", host=True)), objects=_nfs_objects),
     Component("external-secrets", "https://charts.external-secrets.io", (Workload("Deployment", "{name}"),),
@@ -313,7 +315,8 @@ def manifests(world: Simulation, component: Component, release: Release) -> list
 
 def _workload(world: Simulation, workload: Workload, release: Release) -> Object:
     name = workload.name.format(name=release.full_name, release=release.name)
-    image = f"registry.lab/{workload.name.format(name=release.chart, release=release.chart)}:{release.version.lstrip('v')}"
+    repository = workload.image or f"registry.lab/{workload.name.format(name=release.chart, release=release.chart)}"
+    image = f"{repository}:{release.version.lstrip('v')}"
     world.environment.add_image(image)
     labels = {"app.kubernetes.io/name": name, **(dict([workload.label]) if workload.label else {})}
     pod: Object = {"containers": [{"name": name, "image": image}]}

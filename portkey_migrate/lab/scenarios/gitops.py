@@ -6,7 +6,7 @@ from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
-from portkey_migrate.lab.worlds.builder import REPOSITORY
+from portkey_migrate.lab.worlds.k3s_platform import REPOSITORY
 
 
 @scenario(after="protected", needs=("service",))

@@ -30,8 +30,9 @@ _EPSILON = 1e-6
 def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
     """`{verdict: clean|not-clean, reasons, apps, double_effects, control_plane_outages, leftovers, world, seed}`.
 
-    request: `apps`: `[{name, method, strategy?, state, outage_budget_seconds?, machine?, fences?}]`, where `machine` must have its local volumes
-    and `fences` may stay; `expected`: {subject: state}; `since`: time of the first command;
+    request: `apps`: `[{name, method, strategy?, state, outage_budget_seconds?, machine?, fences?, may_wait?}]`, where `machine` must have its
+    local volumes, `fences` may stay, and with `may_wait` a drain may leave the app without a node;
+    `expected`: {subject: state}; `since`: time of the first command;
     `differences`: from `fingerprint.differences`, if the run was rolled back or interrupted; `blocked`: whether a check refused the run;
     `machines`: whether machines were converted; `leave_behind`: as in the plan.
     """
@@ -198,7 +199,7 @@ def _judge_app(world: Simulation, app: Mapping[str, Any], since: float, reasons:
     budget = float(app.get("outage_budget_seconds") or 0.0)
     seconds = [end - start for start, end in outages]
     limit = 0.0 if app.get("method") in without_outage and app.get("strategy") != _AT_ONCE else budget
-    if (longest := max(seconds, default=0.0)) > limit + _EPSILON:
+    if (longest := max(seconds, default=0.0)) > limit + _EPSILON and not app.get("may_wait"):
         reasons.append(f"the longest outage of {name} took {longest:.1f} s (limit {limit:.0f} s)")
     failed_calls, longest_failure = user_requests.failed_calls(name, since, world.now)
     if longest_failure > limit + _EPSILON:

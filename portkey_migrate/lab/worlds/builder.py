@@ -24,7 +24,6 @@ from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.initial_objects import (
     INITIAL_WRITER,
     certificate,
-    create_missing,
     create_platform_secrets,
     create_storage,
     make,
@@ -42,7 +41,7 @@ from portkey_migrate.lab.network.users import Callers, HostUsers, UserObserver, 
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, merge_patch
 from portkey_migrate.lab.platform import clusters
-from portkey_migrate.lab.platform.components import CHART, COMPONENTS, definition_of, start_argocd
+from portkey_migrate.lab.platform.components import definition_of, start_argocd
 from portkey_migrate.lab.platform.controllers import Programs, ServiceAddresses
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.programs.containers import Containers
@@ -52,17 +51,17 @@ from portkey_migrate.lab.storage.folders import Folders, Nfs
 from portkey_migrate.lab.storage.restic import VolsyncData
 from portkey_migrate.lab.verdict.cluster_audit import SingleApps
 from portkey_migrate.lab.world import START, Simulation
-from portkey_migrate.lab.worlds import homes
+from portkey_migrate.lab.worlds import homes, k3s_platform
 from portkey_migrate.lab.worlds.chart import render
 from portkey_migrate.lab.worlds.hardware import create_machines
 from portkey_migrate.lab.worlds.home_repository import repository
 from portkey_migrate.lab.worlds.homes import OF_HOMES
+from portkey_migrate.lab.worlds.k3s_platform import REPOSITORY
 
 #: The numbers between the first writes of two clients of an app.
 _FIRST_WRITES = 10**9
 #: The clusters run for this long before the first command, so that all of it has settled.
 SETTLE_SECONDS = 7 * 3600.0
-REPOSITORY = "https://git.lab/portkey/cluster.git"
 #: The controllers of components that only the portkey cluster has.
 _OF_PORTKEY = (ExternalSecrets, VolSync, Applications, ApplicationSets, ServiceAddresses, MariaDBs, PrometheusOperator, RunnerSets, ExternalDns)
 _LISTS_EVERYTHING = Rule(("list",), ("*",), ("*",))  # only on K3s
@@ -75,8 +74,8 @@ ROLE = (
     Rule((*_READ, "patch", "delete"), ("",), ("nodes",)),
     Rule(("patch",), ("",), ("configmaps", "pods", "secrets", "services")),
     Rule(_READ, ("autoscaling",), ("horizontalpodautoscalers",)),
-    Rule(_READ, ("",), ("limitranges",)),
-    Rule(("get",), ("",), ("pods/log", "pods/proxy")),
+    Rule(_READ, ("",), ("events", "limitranges")),
+    Rule(("get",), ("",), ("pods/log", "pods/proxy", "serviceaccounts")),
     Rule(("create",), ("",), ("pods/eviction", "pods/exec")),
     Rule(
         (*_READ, "create", "patch", "delete"), ("admissionregistration.k8s.io",), ("validatingadmissionpolicies", "validatingadmissionpolicybindings")
@@ -86,7 +85,7 @@ ROLE = (
     Rule(("create",), ("apps",), ("deployments",)),
     Rule((*_READ, "create", "patch", "delete"), ("apps",), ("replicasets",)),
     Rule(("patch",), ("apps",), ("deployments/scale", "statefulsets/scale")),
-    Rule((*_READ, "patch"), ("argoproj.io",), ("applications",)),
+    Rule((*_READ, "create", "patch"), ("argoproj.io",), ("applications", "appprojects")),
     Rule(_READ, ("argoproj.io",), ("applicationsets",)),
     Rule((*_READ, "patch", "delete"), ("batch",), ("cronjobs",)),
     Rule(("patch",), ("batch",), ("cronjobs/status",)),
@@ -102,22 +101,26 @@ ROLE = (
     Rule((*_READ, "delete"), ("external-secrets.io",), ("externalsecrets",)),
     Rule(_READ, ("external-secrets.io",), ("clustersecretstores", "secretstores")),
     Rule(_READ, ("cert-manager.io",), ("certificates", "clusterissuers", "issuers")),
-    Rule(("get",), ("apiextensions.k8s.io",), ("customresourcedefinitions",)),
+    Rule((*_READ, "create", "patch"), ("apiextensions.k8s.io",), ("customresourcedefinitions",)),
+    Rule(_READ, ("cilium.io",), ("ciliumclusterwidenetworkpolicies", "ciliumnetworkpolicies")),
+    Rule(_READ, ("crd.projectcalico.org",), ("globalnetworkpolicies",)),
+    Rule(_READ, ("policy.networking.k8s.io",), ("adminnetworkpolicies",)),
     Rule((*_READ, "delete"), ("networking.k8s.io",), ("ingresses",)),
     Rule(_READ, ("networking.k8s.io",), ("ingressclasses",)),
     Rule((*_READ, "create", "patch", "delete"), ("networking.k8s.io",), ("networkpolicies",)),
     Rule((*_READ, "patch", "delete"), ("policy",), ("poddisruptionbudgets",)),
     Rule((*_READ, "create", "delete"), ("snapshot.storage.k8s.io",), ("volumesnapshots",)),
-    Rule(_READ, ("storage.k8s.io",), ("storageclasses", "volumeattachments")),
+    Rule((*_READ, "create", "patch"), ("storage.k8s.io",), ("storageclasses",)),
+    Rule(_READ, ("storage.k8s.io",), ("volumeattachments",)),
     Rule((*_READ, "patch", "delete"), ("volsync.backube",), ("replicationsources",)),
     Rule(_READ, ("longhorn.io",), ("backups", "backuptargets", "recurringjobs", "volumes")),
     Rule(_READ, ("velero.io",), ("backups", "datauploads", "podvolumebackups", "schedules")),
 )
 #: Every user can also ask for its own permissions (kubernetes.io, "Default roles": system:basic-user). A fence that is a quota needs a
-#: PriorityClass, and a move that an earlier release has begun changes Ingresses. A plan of `migrate init` copies AppProjects.
+#: PriorityClass, and a move that an earlier release has begun changes Ingresses. The copy of the platform reads a Prometheus.
 _RULES = (
     *ROLE,
-    Rule(("get",), ("argoproj.io",), ("appprojects",)),
+    Rule(("get",), ("monitoring.coreos.com",), ("prometheuses",)),
     Rule(("create", "patch"), ("networking.k8s.io",), ("ingresses",)),
     Rule((*_READ, "create", "delete"), ("scheduling.k8s.io",), ("priorityclasses",)),
     Rule(("create",), ("authorization.k8s.io",), ("selfsubjectaccessreviews", "selfsubjectrulesreviews")),
@@ -131,6 +134,7 @@ def build_world(facts: Facts, seed: int, ranges: Mapping[str, Range] | None = No
     users = Users(facts, _clients(facts), START)
     environment = world.environment = Environment(dict(facts), users, Git(), dict(facts["images"]), Dns(dict(facts["dns"])))
     environment.git = _git(facts, environment)
+    k3s_platform.add_to_git(world, facts)
     operator = facts.get("operator", {})
     world.operator = ScriptedAnswers(operator.get("approves", True), operator.get("types", True), dict(operator.get("tells", {})))
     world.ceph, world.nfs, world.folders = Ceph(), Nfs(), Folders()
@@ -150,9 +154,9 @@ def build_world(facts: Facts, seed: int, ranges: Mapping[str, Range] | None = No
             _create_cluster(world, cluster, cluster_facts)
     _deploy_apps(world, facts)
     create_platform_secrets(world, facts)
-    if platform := facts["clusters"]["source"].get("platform"):
+    if facts["clusters"]["source"].get("platform"):
         world.run_until(START - 600)  # the apps have their nodes by then, so these Pods do not change where they run
-        _create_platform(world, platform)
+        k3s_platform.create(world, facts)
     world.run_until(START)
     secrets.store_passwords(world)
     world.started = START
@@ -194,21 +198,6 @@ def _define_kinds_of_charts(world: Simulation) -> None:
     for kind in sorted({template["kind"] for template in itertools.chain.from_iterable(templates)}):
         if KINDS[kind].crd:
             make(world, "source", definition_of(kind))
-
-
-def _create_platform(world: Simulation, programs: Facts) -> None:
-    """A Deployment and the definitions for each of these charts on K3s. Their controllers act there without them, but on Talos only with a copy."""
-    for chart, program in programs.items():
-        (namespace, name), image = program["deployment"].split("/"), program["image"]
-        world.environment.add_image(image)
-        metadata = {"name": name, "namespace": namespace, "labels": {CHART: f"{chart}-1.0.0"}}
-        spec = workload_spec({"app.kubernetes.io/name": name}, {"containers": [{"name": name, "image": image}]}, replicas=1)
-        for obj in (
-            {"kind": "Namespace", "metadata": {"name": namespace}},
-            *map(definition_of, COMPONENTS[chart].defines + COMPONENTS[chart].watches),
-        ):
-            create_missing(world, "source", obj)
-        make(world, "source", {"kind": "Deployment", "metadata": metadata, "spec": spec})
 
 
 def _clients(facts: Facts) -> Iterator[HostUsers | Callers]:

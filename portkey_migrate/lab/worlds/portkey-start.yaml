@@ -12,12 +12,24 @@ clusters:
       ingress-nginx: {deployment: ingress-nginx/ingress-nginx-controller, image: "registry.k8s.io/ingress-nginx/controller:v1.14.3"}
       snapshot-controller: {deployment: kube-system/snapshot-controller, image: "registry.k8s.io/sig-storage/snapshot-controller:v8.4.0"}
       volsync: {deployment: volsync-system/volsync, image: "quay.io/backube/volsync:0.14.0"}
+    platform-in-git: [system/rook-ceph]
 proxmox: {106: {snapshots: null}}            # the operator has deleted old snapshots, which would keep the K3s disk in use
 
 # Charts in the operator's checkout of https://github.com/fahdr/portkey. `privileged`: the chart contains its own Namespace, whose Pods may use the host.
 charts:
   system/kubelet-csr-approver: {dependencies: {kubelet-csr-approver: 1.2.12}}
-  system/rook-ceph: {dependencies: {rook-ceph: v1.19.1, rook-ceph-cluster: v1.19.1}, privileged: true}
+  system/rook-ceph:
+    dependencies: {rook-ceph: v1.19.1, rook-ceph-cluster: v1.19.1}
+    privileged: true
+    values: {rook-ceph-cluster: {cephClusterSpec: {external: {enable: true}}}}
+    templates:
+      cephfs: {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: ceph-filesystem}, provisioner: rook-ceph.cephfs.csi.ceph.com}
+      snapshots:
+        apiVersion: snapshot.storage.k8s.io/v1
+        kind: VolumeSnapshotClass
+        metadata: {name: ceph-block, annotations: {snapshot.storage.kubernetes.io/is-default-class: "true"}}
+        driver: rook-ceph.rbd.csi.ceph.com
+        deletionPolicy: Delete
   system/nfs-csi:
     dependencies: {csi-driver-nfs: 4.13.0}
     privileged: true

@@ -6,12 +6,13 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.core.plan import jsonschema
 
 FOLDERS = ("phases", "talos")
 _SCHEMA = "docs/plan.schema.json"  # the first line of each file of the plan names it, for editors
 #: Tasks of the shipped plan that only matter while both clusters run.
-_OF_BOTH_CLUSTERS = frozenset({"first-moves-went-well", "move-ingress-address", "k3s-may-end", "argocd-under-its-own-name"})
+_OF_BOTH_CLUSTERS = frozenset({"first-moves-went-well", "move-ingress-address", "k3s-may-end"})
 #: They start after all others: one asks Vaultwarden for passwords, and two lead users to the apps.
 _LAST = ("global-secrets", "external-dns", "cloudflared")
 _STRATEGY = """
@@ -21,6 +22,16 @@ all-at-once: # all apps are down until all machines run Talos
   exports: ~/portkey-exports # all data is on Ceph and NFS, so only the objects of K3s are exported
 
 etcd-snapshots:"""
+_INGRESS = "  serviceSelector: {{ matchExpressions: [{{ key: io.kubernetes.service.name, operator: {}, values: [ingress-nginx-controller] }}] }}\n"
+#: It follows the usual pool. The ingress keeps its address, because K3s has ended when Talos gets it.
+_RESERVED = f"""{_INGRESS.format("NotIn")}---
+apiVersion: cilium.io/v2alpha1
+kind: CiliumLoadBalancerIPPool
+metadata: {{ name: ingress }}
+spec:
+  blocks: [{{ start: 192.168.0.224, stop: 192.168.0.224 }}]
+{_INGRESS.format("In")}---
+"""
 
 
 def example_folder() -> Path:
@@ -42,19 +53,21 @@ def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
     for path, text in rolling.items():
         if path.endswith("migration.yaml"):
             yield path, text.replace("\netcd-snapshots:", _STRATEGY, 1)
+        elif path == "talos/load-balancer.yaml":
+            yield path, text.replace("---\n", _RESERVED, 1)
         elif path not in phases:
             yield path, text
     yield phases[0], rolling[phases[0]]
     rows = [row for path in phases[1:-1] for row in _rows(rolling[path])]
-    tasks = [row for row in rows if "task: " in row and not any(f"task: {name}" in row for name in _OF_BOTH_CLUSTERS)]
-    questions = [row for row in tasks if "\n    ask: " in row]
+    tasks = [row for row in rows if "task: " in row and not any(f"task: {name}" in row for name in (*_OF_BOTH_CLUSTERS, GIT_TAKES_OVER))]
+    questions = [row for row in tasks if "\n    ask: " in row and "task: talos-" not in row]  # those about Talos need its Applications
     installs = [row for row in tasks if row not in questions]
     apps = [row for row in rows if re.match(r"  - (\[?\{ )?app: ", row)]
     names = [name for row in apps for name in re.findall(r"app: ([\w-]+)", row)]
     nodes = re.findall(r"^  (metal\d): (.*)$", rolling["phases/migration.yaml"], re.MULTILINE)
     old, new = ([name for name, entry in nodes if ("new:" in entry) == is_new] for is_new in (False, True))
     network = [row for row in installs if re.search("task: (bootstrap-etcd|install-cilium)", row)]
-    platform = [row for row in installs if row not in network and not re.search("k3s-|talos-etcd-snapshot|download-charts", row)]
+    platform = [row for row in installs if row not in network and not re.search("k3s-|talos-etcd-snapshot", row)]
     lines = [
         "# yaml-language-server: $schema=../docs/plan.schema.json",
         "# The evening in which everything moves. From begin-downtime on, all apps are down until they start on Talos.",
@@ -62,7 +75,6 @@ def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
         "needs: { phase/0-ready: closed }",
         "",
         "do:",
-        "  - task: download-charts",
         "  - [{ task: k3s-etcd-snapshot }, { task: pause-k3s-reboots }]",
         *questions,
         _each(names, "prepared"),
@@ -79,6 +91,7 @@ def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
         _each([name for name in names if name not in _LAST], "protected"),
         _each([name for name in names if name in _LAST], "protected"),
         _each(names, "committed"),
+        *(row for row in rows if f"task: {GIT_TAKES_OVER}" in row),
         "",
         "done-when: [talos-etcd-has-3-of-3, talos-nodes-are-ready]",
         "soak: 7d",
@@ -86,9 +99,7 @@ def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
     text = "\n".join(lines) + "\n"
     yield "phases/1-all-at-once.yaml", text
     last = rolling[phases[-1]]
-    rows = [row for row in _rows(last) if not any(f"task: {name}" in row for name in _OF_BOTH_CLUSTERS)]
-    head = re.sub(r"needs: .*", "needs: { phase/1-all-at-once: closed }", last.partition("\ndo:")[0])
-    yield "phases/2-cleanup.yaml", "\n".join([head, "do:", *rows]) + "\n"
+    yield "phases/2-cleanup.yaml", re.sub(r"needs: .*", "needs: { phase/1-all-at-once: closed }", last)
 
 
 def _rows(text: str) -> list[str]:

@@ -248,7 +248,7 @@ def test_remedies_fit_a_mac(monkeypatch):
     assert "timedatectl" not in same_clock(NOW, "Sat, 10 Jan 2026 08:01:00 GMT").fix
 
 
-@pytest.mark.parametrize(("on_k3s", "verdicts"), [("v1.99.4+k3s1", ["warn"]), ("v1.35.9+k3s1", []), ("", [])])
+@pytest.mark.parametrize(("on_k3s", "verdicts"), [("v1.99.4+k3s1", ["warn"]), ("v1.33.9+k3s1", []), ("", [])])
 def test_plan_with_an_older_kubernetes_than_k3s_is_a_warning(tmp_path, repo, on_k3s, verdicts):
     examined = replace(examination(tmp_path, repo), _versions={"source": on_k3s})
     assert [found.result.verdict for found in examined._kubernetes()] == verdicts

@@ -46,7 +46,7 @@ def test_plan_is_read_again_only_after_a_change(repo: Path, tmp_path: Path, monk
     assert status.page().users.next[0].notice == status.page().users.next[0].notice
     assert len(loads) == 1
     apps = tmp_path / "phases" / "apps.yaml"
-    apps.write_text(apps.read_text().replace("No downtime. You may have to restart a running speed test.", "Nothing."))
+    apps.write_text(apps.read_text().replace("The assistant is not available for about 5 minutes.", "Nothing."))
     assert status.page().users.next[0].notice == "Nothing."
     assert len(loads) == 2
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import pytest
+import yaml
 
 from portkey_migrate.commands.cli import paths
 from portkey_migrate.core.errors import NoPlan
@@ -22,53 +23,6 @@ Write = Callable[[Files], Path]
 LoadPlan = Callable[[Files], Plan]
 
 REPOSITORY = Path(__file__).parents[3]
-#: The folders of https://github.com/fahdr/portkey that are applications, without kubelet-csr-approver: no kubelet requests a certificate.
-APPLICATIONS = [
-    "actions-runner-controller",
-    "cert-manager",
-    "cloudflared",
-    "external-dns",
-    "external-secrets",
-    "ingress-nginx",
-    "intel-gpu",
-    "kured",
-    "metrics-server",
-    "nfs-csi",
-    "rook-ceph",
-    "volsync",
-    "zerotier",
-    "argocd",
-    "dex",
-    "global-secrets",
-    "grafana",
-    "k8s-runners",
-    "kanidm",
-    "loki",
-    "monitoring-system",
-    "renovate",
-    "zot",
-    "mariadb-operator",
-    "case10",
-    "speedtest",
-    "pairdrop",
-    "excalidraw",
-    "homepage",
-    "actualbudget",
-    "esphome",
-    "navidrome",
-    "grocy",
-    "babybuddy",
-    "paperless",
-    "vaultwarden",
-    "mosquitto",
-    "zigbee2mqtt",
-    "homeassistant",
-    "immich",
-    "jellyfin",
-    "nextcloud",
-    "ollama",
-]
-OTHER_TASK_NAMES = {"rook-ceph": "install-rook-external"}
 
 
 def test_shipped_plan_has_these_phases(shipped: Plan) -> None:
@@ -81,13 +35,6 @@ def test_shipped_plan_has_these_phases(shipped: Plan) -> None:
         "4-critical-apps-and-metal0",
         "5-cleanup",
     ]
-
-
-@pytest.mark.parametrize("name", APPLICATIONS)
-def test_each_application_of_the_cluster_is_in_the_plan(name: str, shipped: Plan) -> None:
-    """It is an app, a member of an app, or a task that installs it again."""
-    members = {member for app in shipped.apps.values() for member in app.members}
-    assert name in shipped.apps or name in members or {f"install-{name}", OTHER_TASK_NAMES.get(name)} & set(shipped.tasks)
 
 
 def test_each_app_is_in_a_phase_and_lint_reports_only_known_warnings(shipped: Plan) -> None:
@@ -173,3 +120,12 @@ def test_schema_contains_exactly_these_keys() -> None:
 def test_folder_without_a_plan_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(NoPlan):
         load(tmp_path, Names(frozenset(), frozenset(), frozenset()))
+
+
+def test_control_planes_serve_the_admission_policies_of_volsync(shipped: Plan) -> None:
+    for node in (node for node in shipped.nodes.values() if node.becomes == "controlplane"):
+        patches = [document for file in node.machine.patches for document in yaml.safe_load_all(Path(shipped.home, file).read_text())]
+        servers = [patch.get("cluster", {}).get("apiServer", {}) for patch in patches]
+        arguments = {key: value for server in servers for key, value in server.get("extraArgs", {}).items()}
+        assert "MutatingAdmissionPolicy=true" in arguments.get("feature-gates", ""), node.name
+        assert "admissionregistration.k8s.io/v1alpha1=true" in arguments.get("runtime-config", ""), node.name

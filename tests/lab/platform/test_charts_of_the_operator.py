@@ -104,9 +104,9 @@ def _named(name: str, rest: dict[str, Any]) -> dict[str, Any]:
     return {**rest, "metadata": {"name": name, **rest["metadata"]}}
 
 
-def test_second_pass_of_the_shipped_plan_finds_its_definitions(ready, repository, repo):
+def test_second_pass_of_an_installation_finds_its_definitions(ready, repository, repo):
     """It is an upgrade, which installs none from the folders `crds`."""
-    tasks = load_plan(repo).tasks
+    tasks = load_plan(repo / "tests/releases/9ab15901/shipped").tasks
     for name in ("install-crds", "install-cert-manager", "install-intel-gpu"):
         for command in (*tasks[name].commands.run, tasks[name].commands.done):
             ready.ok(*(word.replace("{target}", "target").replace("{repo}", str(repository)) for word in command))

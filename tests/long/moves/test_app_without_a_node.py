@@ -11,7 +11,10 @@ APP = "app/vaultwarden"
 #: Only the first machine has the device that the app requests.
 WORLD = """
 like: portkey-start
-clusters: {source: {nodes: {metal1: {resources: {gpu.intel.com/i915: "0"}}}}}
+clusters:
+  source:
+    nodes: {metal1: {resources: {gpu.intel.com/i915: "0"}}}
+    platform: {intel-device-plugins-gpu: {daemonset: intel-gpu/intel-gpu-plugin, image: "intel/intel-gpu-plugin:1", labels: {app: intel-gpu-plugin}}}
 apps: {vaultwarden: {requests: {gpu.intel.com/i915: "1"}}}
 """
 

@@ -46,9 +46,9 @@ def test_machines_and_platform_move_in_the_world_itself(plan, world, tmp_path):
 
 @pytest.mark.parametrize(("world", "strategy"), [("portkey-start", "rolling")])
 def test_rehearsal_says_once_why_a_command_has_failed(plan, world, tmp_path):
-    """The operator is not asked to connect Ceph."""
+    """Talos gets no StorageClass for Ceph."""
     phase = plan / "phases" / "2-platform.yaml"
-    phase.write_text(phase.read_text().replace("your Ceph cluster", "any kind"))
+    phase.write_text(phase.read_text().replace("      - StorageClass/ceph-block\n", ""))
     (reason,) = rehearse("all", home=plan, world=world, folder=tmp_path / "run")["reasons"]
     assert "the default StorageClass has created no volume" in reason
 

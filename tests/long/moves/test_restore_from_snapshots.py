@@ -32,7 +32,7 @@ MIDDLES = {
 
 
 def write_plan(folder):
-    return subjects.write_world_plan(REPO, folder, APPS)
+    return subjects.write_world_plan(REPO, folder, APPS, ["task/git-takes-over"])
 
 
 def advance(rehearsal, subject, state):

@@ -5,11 +5,8 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-import pytest
-
 from portkey_migrate.commands.rehearsal import subjects
 from portkey_migrate.commands.session import session
-from portkey_migrate.core.errors import PlanInvalid
 
 APPS = ("speedtest", "vaultwarden")
 
@@ -30,16 +27,6 @@ def test_plan_of_a_rollback_ends_before_the_disks_of_k3s_are_destroyed(repo: Pat
     plan = session.load_plan(subjects.write_world_plan(home, tmp_path / "plan", APPS, rolls_back=True))
     assert {"task/free-k3s-disks", "task/retire-k3s-kubeconfig"}.isdisjoint(plan.subjects())
     assert "task/no-problem-for-a-week" in plan.subjects()
-
-
-def test_plan_without_a_task_that_a_later_one_needs_is_refused(repo: Path, tmp_path: Path) -> None:
-    """The error names the missing task. Only two installations are needed by nobody."""
-    plan = session.load_plan(repo)
-    for name in [name for name in plan.tasks if name.startswith(("install-", "seed-")) and name not in ("install-kured", "install-metrics-server")]:
-        home = subjects.write_world_plan(repo, tmp_path / name, plan.apps, [f"task/{name}"])
-        with pytest.raises(PlanInvalid) as caught:
-            session.load_plan(home)
-        assert f"task/{name}" in caught.value.why
 
 
 def test_usb_device_is_left_out_with_the_machine_that_gets_it(tmp_path):

@@ -13,5 +13,4 @@ do:
     ask: "Do the users of these apps know about the move and the planned downtimes?"
   - task: platform-fits-talos # checks the directories, nodes and kinds that it needs
     done: platform-can-be-copied
-  - task: download-charts # and renders them, so that no installation depends on a chart repository
   - task: vm-snapshots # one snapshot of each VM

@@ -4,6 +4,7 @@ goal: Talos runs on metal2 and metal3, still without apps; all apps run on K3s, 
 needs: { phase/0-ready: closed }
 
 do:
+  - task: download-charts # and renders them, so that no installation depends on a chart repository
   - [{ task: k3s-etcd-snapshot }, { task: pause-k3s-reboots }] # while etcd has two members, a reboot by kured or dnf-automatic would stop K3s
   - { node: metal3, to: provisioned }
   - { node: metal2, to: installed } # the K3s disk is kept as unused0

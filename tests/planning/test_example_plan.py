@@ -44,7 +44,8 @@ def test_tasks_are_those_of_init(plans):
 
 
 def test_tasks_have_the_order_of_init(plans):
-    shipped, written = ([name for name in plan.tasks if name not in TASKS_OF_THE_OWNER] for plan in plans)
+    """The owner downloads the charts when the week of the first conversion begins."""
+    shipped, written = ([name for name in plan.tasks if name not in {*TASKS_OF_THE_OWNER, "download-charts"}] for plan in plans)
     assert shipped == written
 
 

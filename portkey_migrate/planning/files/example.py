@@ -67,7 +67,7 @@ def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
     nodes = re.findall(r"^  (metal\d): (.*)$", rolling["phases/migration.yaml"], re.MULTILINE)
     old, new = ([name for name, entry in nodes if ("new:" in entry) == is_new] for is_new in (False, True))
     network = [row for row in installs if re.search("task: (bootstrap-etcd|install-cilium)", row)]
-    platform = [row for row in installs if row not in network and not re.search("k3s-|talos-etcd-snapshot", row)]
+    platform = [row for row in installs if row not in network and not re.search("k3s-|talos-etcd-snapshot|download-charts", row)]
     lines = [
         "# yaml-language-server: $schema=../docs/plan.schema.json",
         "# The evening in which everything moves. From begin-downtime on, all apps are down until they start on Talos.",
@@ -75,6 +75,7 @@ def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
         "needs: { phase/0-ready: closed }",
         "",
         "do:",
+        "  - task: download-charts",
         "  - [{ task: k3s-etcd-snapshot }, { task: pause-k3s-reboots }]",
         *questions,
         _each(names, "prepared"),

@@ -17,7 +17,7 @@ from tests.support.lab_operator import REPO, lab_operator
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 
 PLAN = REPO / "tests" / "plans" / "two-apps"
-MAX_CALLS = 27  # for each cluster, besides one list of each kind of K3s
+MAX_CALLS = 27  # for each cluster, besides one list of each kind, with which the copy of the platform compares them
 CALLS_OF_DOCTOR = 8  # for each cluster; a plain `preflight` includes `migrate doctor`
 REPLICAS = "spec.replicas"
 
@@ -28,8 +28,8 @@ def test_preflight_of_all_apps_reads_each_cluster_once(tmp_path: Path) -> None:
         calls = operator.lab.ask("stats")["calls_by_cluster"]
     checked = {check["subject"] for check in json.loads(result.out)["checks"] if not check["subject"].startswith("node/")}
     assert checked == {"K3s", *(f"app/{name}" for name in session.load_plan(REPO).apps)}
-    assert 0 < calls["source"] - CALLS_OF_DOCTOR <= len(KINDS) + MAX_CALLS
-    assert 0 < calls["target"] - CALLS_OF_DOCTOR <= MAX_CALLS
+    for cluster in ("source", "target"):
+        assert 0 < calls[cluster] - CALLS_OF_DOCTOR <= len(KINDS) + MAX_CALLS
 
 
 def test_transition_reads_each_object_again(tmp_path: Path) -> None:

@@ -75,13 +75,20 @@ def test_rook_gets_its_access_and_its_classes_but_no_pools(tmp_path):
     assert copies(home) <= {"StorageClass/blocks", f"CustomResourceDefinition/{CLUSTERS}", "Secret/ceph/rook-csi-rbd-node"}
 
 
-@pytest.mark.parametrize(("is_default", "asks"), [("true", False), ("false", True)])
-def test_plan_asks_about_ceph_only_if_a_default_class_is_missing(tmp_path, is_default, asks):
+@pytest.mark.parametrize(
+    ("has_class", "has_snapshots", "tasks"),
+    [
+        ("true", "true", ["storage-carries-a-write"]),
+        ("true", "false", ["storage-keeps-a-write"]),
+        ("false", "true", ["ceph-works-on-talos", "storage-carries-a-write"]),
+    ],
+)
+def test_plan_asks_about_ceph_only_without_a_default_class_and_tests_snapshots_only_if_k3s_has_them(tmp_path, has_class, has_snapshots, tasks):
     """`init` reads the VolumeSnapshotClass without its driver."""
     driver, default = "ceph.rbd.csi.ceph.com", "kubernetes.io/is-default-class"
     home = rook_in_git(
-        manifest("StorageClass//usual", provisioner=driver, annotations={f"storageclass.{default}": "true"}),
-        manifest("VolumeSnapshotClass.snapshot.storage.k8s.io//usual", annotations={f"snapshot.storage.{default}": is_default}),
+        manifest("StorageClass//usual", provisioner=driver, annotations={f"storageclass.{default}": has_class}),
+        manifest("VolumeSnapshotClass.snapshot.storage.k8s.io//usual", annotations={f"snapshot.storage.{default}": has_snapshots}),
         workload("Deployment/diary/diary", claims=["pages"]),
         manifest(
             "PersistentVolumeClaim/diary/pages", {"volumeName": "pages", "resources": {"requests": {"storage": "1Gi"}}}, status={"phase": "Bound"}
@@ -89,7 +96,7 @@ def test_plan_asks_about_ceph_only_if_a_default_class_is_missing(tmp_path, is_de
         manifest("PersistentVolume//pages", {"csi": {"driver": driver, "volumeAttributes": {"clusterID": "ceph", "pool": "a", "imageName": "b"}}}),
     )
     plan = plan_of(home, tmp_path)
-    assert ("ceph-works-on-talos" in plan.tasks, "storage-carries-a-write" in plan.tasks) == (asks, True)
+    assert [name for name in plan.tasks if name.startswith(("ceph-", "storage-"))] == tasks
 
 
 def test_flux_takes_rook_over_without_the_default_pools_of_its_chart(tmp_path):

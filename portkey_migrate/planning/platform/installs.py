@@ -163,23 +163,30 @@ def _needs_ceph(home: Home) -> bool:
     return home.target is None and any(mount.way == REBIND and mount.apps for mount in home.mounts)
 
 
-def _gets_default_ceph_classes(home: Home) -> bool:
-    """Whether the plan installs Rook, and K3s has the default classes that `storage-carries-a-write` needs."""
-    drivers = {str(found.get("provisioner")) for found in home.source.all("StorageClass") if is_default_class(found)}
-    snapshots = home.source.all("VolumeSnapshotClass.snapshot.storage.k8s.io")
-    has_snapshots = any(ObjectMeta(found).annotations.get("snapshot.storage.kubernetes.io/is-default-class") == "true" for found in snapshots)
-    return bool(rook.for_talos(home).releases) and has_snapshots and any(driver.endswith(".csi.ceph.com") for driver in drivers)
+def _gets_default_ceph_class(home: Home) -> bool:
+    """Whether the default StorageClass of K3s is one of Ceph, and the plan brings it with Rook or with the copy of ceph-csi."""
+    of_ceph = [found for found in home.source.all("StorageClass") if str(found.get("provisioner")).endswith(".csi.ceph.com")]
+    defaults = [*filter(is_default_class, of_ceph)]
+    is_copied = any(ObjectKey("StorageClass", "", ObjectMeta(found).name) in copied.fates(home).to_copy for found in defaults)
+    return is_copied or bool(defaults and rook.for_talos(home).releases)
+
+
+def _has_default_snapshot_class(home: Home) -> bool:
+    classes = home.source.all("VolumeSnapshotClass.snapshot.storage.k8s.io")
+    return any(ObjectMeta(found).annotations.get("snapshot.storage.kubernetes.io/is-default-class") == "true" for found in classes)
 
 
 def _storage(home: Home) -> Iterator[Item]:
-    if _needs_ceph(home):
-        question = (
-            "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s? "
-            "The next task needs that class as the default, and a default VolumeSnapshotClass for it."
-        )
-        if not _gets_default_ceph_classes(home):
-            yield Item({"task": "ceph-works-on-talos", "ask": question})
+    """Talos is tested for snapshots only if K3s has them."""
+    needs_ceph = _needs_ceph(home)
+    has_snapshots = _has_default_snapshot_class(home)
+    if needs_ceph and not _gets_default_ceph_class(home):
+        question = "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s?"
+        defaults = " The next task needs that class as the default, and a default VolumeSnapshotClass for it." if has_snapshots else ""
+        yield Item({"task": "ceph-works-on-talos", "ask": question + defaults})
+    if needs_ceph and has_snapshots:
         yield Item({"task": "storage-carries-a-write"}, "writes, takes a snapshot, restores it, and removes everything again")
     copies = any(proposal.method == "copy" for proposal in home.proposals.values())
-    if copies or any(copied.has_product(home, name) or name in {product.name for product in charts.wanted(home)} for name in STORAGE):
+    has_storage = any(copied.has_product(home, name) or name in {product.name for product in charts.wanted(home)} for name in STORAGE)
+    if copies or has_storage or (needs_ceph and not has_snapshots):
         yield Item({"task": "storage-keeps-a-write"}, "writes to a new volume of each storage, reads it, and removes everything again")

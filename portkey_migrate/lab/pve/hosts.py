@@ -186,7 +186,7 @@ class Reads:
 
 #: A question with these words asks the operator to do it.
 _ASKS_TO_PLUG = re.compile(r"\b(plug|put|carry|move)(ged|ied|d)?\b", re.IGNORECASE)
-_DEVICE = re.compile(r"\b(stick|dongle)\b", re.IGNORECASE)
+_DEVICE = re.compile(r"\b(stick|dongle|USB device)\b", re.IGNORECASE)
 
 
 @dataclass

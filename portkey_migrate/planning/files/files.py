@@ -292,12 +292,22 @@ def _devices(home: Home, app: FoundApp) -> Iterator[str]:
     with_usb = [machine.name for machine in home.machines if any(device.startswith("usb") for device in machine.devices)]
     holders = app.nodes or with_usb
     others = [name for name in home.order.machines if name not in holders]  # the first one runs Talos at the turn of any app
-    if home.converts_machines and others and set(holders) & set(with_usb):
+    on_talos = f"Is the device of {app.name} connected to a Talos node on which the app can run?"
+    on_k3s = f"Is the device of {app.name} connected to {' or '.join(app.nodes) or 'its K3s node'} again?"
+    if home.converts_machines and others and (vms := [name for name in holders if name in with_usb]):
         mapping = decide("the name of the device's mapping in Proxmox (Datacenter, Resource Mappings)")
         yield entry("usb", {"node": one_of(others), "mapping": mapping}, "the Talos node that gets the device")
+        on_talos = f"Plug the USB device of {app.name} into the Proxmox host of its Talos node: {_hosts_of(home, others)}. Is it there?"
+        on_k3s = f"Plug the USB device of {app.name} back into the Proxmox host of its K3s node: {_hosts_of(home, vms)}. Is it there?"
     yield "while-stopped:"
-    yield "  " + entry("talos", f"Is the device of {app.name} connected to a Talos node on which the app can run?")
-    yield "  " + entry("k3s", f"Is the device of {app.name} connected to {' or '.join(app.nodes) or 'its K3s node'} again?")
+    yield "  " + entry("talos", on_talos)
+    yield "  " + entry("k3s", on_k3s)
+
+
+def _hosts_of(home: Home, nodes: Sequence[str]) -> str:
+    hosts = {machine.name: machine.host for machine in home.machines}
+    hosts |= {name: node.new["host"] for name, node in home.answers.plan.nodes.items() if node.new} if home.answers else {}
+    return ", or ".join(f"{hosts[name]} for {name}" if hosts.get(name) else name for name in nodes)
 
 
 def _http(app: FoundApp) -> str | dict[str, str | None]:

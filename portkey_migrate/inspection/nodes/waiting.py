@@ -27,13 +27,18 @@ def unaccepted_waits(plan: Plan, machine: str, apps: Iterable[str], namespace: s
     return [finding for finding in findings if not accepts(plan, finding)]
 
 
+def records_of_drains(context: Context) -> list[Mapping[str, Any]]:
+    """What was recorded about the app before each drain that was to leave it without a node."""
+    nodes = (f"node/{name}" for name in context.plan.nodes if context.plan.accepted("waiting", f"node/{name}"))
+    results = (context.migration.passed_entry_check(node, "waiting-apps-can-move") for node in nodes if context.migration.reached(node, "drained"))
+    return [record for result in results if result is not None and (record := result.values.get(RECORDED_ANSWERS, {}).get(context.subject))]
+
+
 def before_the_drain(context: Context) -> Mapping[str, Any]:
     """The `answers` of the app, and the `digests` of its images. Empty unless the app waits now."""
     if context.inventory is None:
         return {}
-    nodes = (f"node/{name}" for name in context.plan.nodes if context.plan.accepted("waiting", f"node/{name}"))
-    results = (context.migration.passed_entry_check(node, "waiting-apps-can-move") for node in nodes if context.migration.reached(node, "drained"))
-    records = [record for result in results if result is not None and (record := result.values.get(RECORDED_ANSWERS, {}).get(context.subject))]
+    records = records_of_drains(context)
     pods = (pod for member in context.inventory.members for pod in context.pods(member.ref("source")) if not is_ready(pod))
     waits = records and any(condition_of(pod, "PodScheduled").get("reason") == "Unschedulable" or device_of(pod) for pod in pods)
     return max(records, key=lambda record: len(record["answers"])) if waits else {}  # a later drain has found it down

@@ -238,9 +238,9 @@ class Transitions:
                 ended = self._relocation(id_).roll_back(without_copy=self.waiver.without_copy, only_if_needed=not is_named)
                 state = self.subjects.find(id_).state
                 return Outcome(id_, state, lines=(StateLine(id_, state), *(self._what_stays(ended) if ended is not None else ())))
-            return self._rollback(id_, to, among_others=among_others)
+            return self._rollback(id_, to, among_others=among_others, is_named=is_named)
 
-    def _rollback(self, id_: str, to: str | None, *, among_others: bool) -> Outcome:
+    def _rollback(self, id_: str, to: str | None, *, among_others: bool, is_named: bool) -> Outcome:
         subject = self.subjects.find(id_)
         if subject.state in self.subjects.full_lifecycle(subject).one_way:
             raise Refused(f"{id_} is {subject.state} and cannot be rolled back", hint=f"migrate history {arguments(id_)}")
@@ -263,7 +263,9 @@ class Transitions:
                 hint=Hint(f"migrate rollback {arguments(id_)} --to {to_states[-1]}", f"without {TALOS_IS_OFF}"),
             )
         for part, to_state in enumerate(to_states, 1):
-            back = Rollback(life, subject, to_state, self.execution, self._park_rollback, "requested by the operator", to_states[part:])
+            back = Rollback(
+                life, subject, to_state, self.execution, self._park_rollback, "requested by the operator", to_states[part:], is_named=is_named
+            )
             self.fire_rollback(back)
             rows = self.subjects.journal.rows(back.transition.id)
             stays = "" if rows else method.words.get("stays", "")

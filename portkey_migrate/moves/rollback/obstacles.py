@@ -26,6 +26,7 @@ from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods
 from portkey_migrate.inspection.assignment.references import settings_of
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.placement import Place
+from portkey_migrate.inspection.nodes.waiting import records_of_drains
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves.checks.permissions import APPLY_ROLES, needed_for, not_granted
 from portkey_migrate.moves.recorded.stored_items import from_data
@@ -35,8 +36,11 @@ _SCALE = ("scale", "--replicas=0")
 _STOPS = {"Deployment": _SCALE, "StatefulSet": _SCALE, "CronJob": ("patch", "-p", '{"spec":{"suspend":true}}')}
 
 
-def obstacles(context: Context, rows: Sequence[NewRow]) -> Iterator[CheckResult]:
-    """Of the permissions, only those for recorded undos are required: the role of an earlier release has them too."""
+def obstacles(context: Context, rows: Sequence[NewRow], *, may_wait: bool) -> Iterator[CheckResult]:
+    """Of the permissions, only those for recorded undos are required: the role of an earlier release has them too.
+
+    `may_wait`: an app that had no node on K3s before its move returns to that state, because its node can only be rolled back after it.
+    """
     undone = ((item.step, row.change.call) for row in rows if row.change is not None and isinstance(item := from_data(row.item), Undo))
     undos = (PlannedCall(verb, ref) for step, sent in undone for verb, ref in step.possible_calls(context) if verb == sent)
     needed = {permission for permission in needed_for(context, undos) if not permission.without_it}
@@ -45,7 +49,7 @@ def obstacles(context: Context, rows: Sequence[NewRow]) -> Iterator[CheckResult]
     yield statefulsets_keep_their_claims(replace(context, rolling_back=True))
     # A rollback waits for no Pod of a CronJob.
     stopped = [member for member in starting_members(inventory_of(context)) if member.kind != "CronJob" and not context.pods(member.ref("source"))]
-    for results in (_other_users(context), *(_start_on_k3s(context, member) for member in stopped)):
+    for results in (_other_users(context), *(_start_on_k3s(context, member, may_wait=may_wait) for member in stopped)):
         try:
             yield from results
         except MigrateError as error:
@@ -75,7 +79,7 @@ def _other_users(context: Context) -> Iterator[CheckResult]:
     yield from (block(user, "end it on K3s") for user in (*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)))
 
 
-def _start_on_k3s(context: Context, member: Member) -> Iterator[CheckResult]:
+def _start_on_k3s(context: Context, member: Member, *, may_wait: bool) -> Iterator[CheckResult]:
     name, workload = f"{member.kind} {member.name}", context.get(member.ref("source")).object or {}
     admitted, result = try_pod(context, member, "source", workload)
     yield result if result.passes else result.changed(verdict="block")
@@ -84,14 +88,23 @@ def _start_on_k3s(context: Context, member: Member) -> Iterator[CheckResult]:
         volumes = [volume.volume for volume in inventory_of(context).volumes if volume.namespace == member.namespace and volume.claim in claims]
         reasons = {node["metadata"]["name"]: _why_not(context, spec, volumes, node) for node in context.list("source", "Node")}
         if all(reasons.values()):
-            waits_for_device = context.app is not None and bool(context.app.usb or context.app.while_stopped)
             what = f"no node of K3s can run {name}: {', '.join(f'{node} ({reason})' for node, reason in reasons.items())}"
-            yield (warn if waits_for_device else block)(what, "uncordon a node of K3s, remove its taint, make room on it, or roll back a machine")
+            yield _without_a_node(context, what, may_wait=may_wait)
     template = pod_spec(member.kind, workload)
     needed = [(kind, setting) for kind in ("Secret", "ConfigMap") for setting, optional in settings_of(template, kind) if not optional]
     for kind, missing in (*(("PersistentVolumeClaim", claim) for claim in claims_of_pods(member.kind, workload, 0)[0]), *needed):
         if not context.exists(Ref("source", kind, member.namespace, missing)):
             yield block(f"{name} needs {kind} {missing}, which K3s lacks", f"create {kind} {member.namespace}/{missing} on K3s")
+
+
+def _without_a_node(context: Context, what: str, *, may_wait: bool) -> CheckResult:
+    advice = "uncordon a node of K3s, remove its taint, make room on it, or roll back a machine"
+    if records_of_drains(context):
+        if may_wait:
+            return warn(f"{what}. It is down until its node is rolled back too")
+        return block(what, [advice, Fix("or roll everything back. The app is then down until its node runs K3s again", "migrate rollback all")])
+    waits_for_device = context.app is not None and bool(context.app.usb or context.app.while_stopped)
+    return (warn if waits_for_device else block)(what, advice)
 
 
 def _why_not(context: Context, spec: Spec, volumes: Sequence[str], node: Spec) -> str:

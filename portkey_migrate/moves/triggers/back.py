@@ -85,11 +85,11 @@ class _Back(Model):
     def operator_can_answer(self) -> None:
         refuse_without_operator(self.subjects, self.subject, self.to_state, [stored_items.from_data(row.item) for row in self.rows()[0]], "rollback")
 
-    def refuse_obstacles(self, context: Context, *, serves: bool) -> None:
+    def refuse_obstacles(self, context: Context, *, serves: bool, may_wait: bool = False) -> None:
         """`serves`: the app has not stopped on Talos. Otherwise a refusal saves no downtime, so less is checked."""
         results, rows = [registry.check_by_id("rollback-is-possible").run(context.refresh())], self.rows()[0]
         if serves and results[0].passes and "target" in context.identity and any(row.item.get("effect") == "starts:source" for row in rows):
-            results += obstacles(context, rows)
+            results += obstacles(context, rows, may_wait=may_wait)
         if not (result := worst_of(results, results[0])).passes:
             what, hint = f"rollback-is-possible: {result.message}", Hint(f"migrate rollback {arguments(self.subject.id)}", "after that fix")
             raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)
@@ -146,6 +146,7 @@ class Rollback(_Back):
 
     trigger = ROLLBACK
     later_parts: Sequence[str]  # the states to which the same command rolls back afterwards
+    is_named: bool = field(default=True, kw_only=True)  # False if the command names a phase, or `all`
     _source_is_ready: bool = field(init=False, default=False)  # the check `rollback-is-possible` has run
     _exposures: dict[str, str] = field(init=False, default_factory=dict)  # what the question has said about kept files
 
@@ -186,7 +187,7 @@ class Rollback(_Back):
     def rollback_is_safe(self) -> None:
         ids = self.method.rollback_checks
         if self.subjects.switchover_attempted(self.subject):
-            self.refuse_obstacles(self._context, serves=not self.method.outage_task)
+            self.refuse_obstacles(self._context, serves=not self.method.outage_task, may_wait=not self.is_named)
             self._source_is_ready = True
         elif self.method.outage_states:
             # Each undo step runs these checks again. If all apps move together, the first one says whether K3s runs.

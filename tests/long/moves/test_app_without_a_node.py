@@ -40,3 +40,8 @@ def test_move_of_a_waiting_app_is_rolled_back_and_repeated(tmp_path):
         assert (back.code, "no node on K3s" in back.err) == (0, True), back.err
         assert rehearsal.advance(APP, "protected"), rehearsal.commands[-1]
         assert "The rest of the plan takes at least" in operator.run_command("status").out
+        alone = operator.run_command("rollback", APP, "-y")
+        assert (alone.code, "migrate rollback all" in alone.err) == (3, True), alone.err
+        assert rehearsal.run_command("rollback", "all").code == 0, rehearsal.commands[-1]
+        operator.wait(120)
+        assert operator.lab.ask("users")["vaultwarden"]["serves"] == "source"

@@ -13,7 +13,7 @@ from tests.e2e import programs
 from tests.e2e.case import Case
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site import charts, hardware
-from tests.e2e.site.cluster import K3S, Cluster
+from tests.e2e.site.cluster import COMPONENTS, K3S, Cluster
 from tests.e2e.site.k3s_host import K3sHost
 from tests.e2e.site.talos_cluster import TalosCluster
 from tests.e2e.site.talos_machine import PATCH, TalosMachine
@@ -24,9 +24,9 @@ VIP, K3S_ADDRESS = "192.168.1.99", "192.168.1.100"
 
 
 class Home(Case):
-    def __init__(self, folder, installed, site, server, disks, timezone="Etc/UTC", board=""):
+    def __init__(self, folder, installed, site, server, disks, timezone="Etc/UTC", board="", components=COMPONENTS):
         """Starts K3s on the machine `server`. `hosts` and `talos` have the two systems of each machine, by its name."""
-        source = Cluster(server, K3S)
+        source = Cluster(server, K3S, components)
         source.timezone = timezone
         self.hosts, self.talos, self.questions = {}, {}, []
         self._add(K3sHost(server, disks, source, board=board))

@@ -34,7 +34,7 @@ def create_machines(world: Simulation, facts: Facts) -> None:
     world.k3s, world.talos = K3sServices(world), Talos(world)
     world.usb = UsbDevices(world, facts.get("usb") or {})
     nodes = {name: (cluster, node) for cluster, one in facts["clusters"].items() for name, node in one["nodes"].items()}
-    _create_hypervisors(world, facts, facts.get("proxmox") or {}, nodes)
+    create_hypervisors(world, facts, facts.get("proxmox") or {}, nodes)
     machines = world.machines.machines
     for name, (cluster, node) in nodes.items():
         if name not in machines:
@@ -57,7 +57,7 @@ def uuid_of(name: str) -> str:
     return str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{name}.machine.lab"))
 
 
-def _create_hypervisors(world: Simulation, facts: Facts, vms: Mapping[int, Facts], nodes: Mapping[str, tuple[str, Facts]]) -> None:
+def create_hypervisors(world: Simulation, facts: Facts, vms: Mapping[int, Facts], nodes: Mapping[str, tuple[str, Facts]]) -> None:
     """The hosts, and the VMs of the nodes with old snapshots of the operator."""
     host_facts = facts.get("hosts") or {}
     names = sorted({*(one["host"] for one in vms.values()), *host_facts})

@@ -38,7 +38,7 @@ class AttachingCsi(CsiDriver):
         self._began = {}
         self._folder = cluster.machine.var / "lib/attaching"
         self._folder.mkdir()
-        self._start([node.machine for node in cluster.nodes], "files", self._folder)
+        self._start("files", self._folder)
 
     def nodes_by_claim(self, namespace):
         """The nodes to which the volume of each claim has been attached so far."""

@@ -23,6 +23,7 @@ mon_data_avail_crit = 0
 paxos_propose_interval = 0.05
 osd_data = {folder}/osd
 osd_objectstore = memstore
+memstore_device_bytes = 8G
 osd_pool_default_size = 1
 osd_crush_chooseleaf_type = 0
 # Without exclusive-lock, as in ceph-csi's example, nothing in Ceph stops a second writer.
@@ -71,16 +72,16 @@ class Ceph:
 
 
 class CephCsi(CsiDriver):
-    """The volumes of one cluster in Ceph, which only its server mounts."""
+    """The volumes of one cluster in Ceph."""
 
     name = DRIVER
 
     def __init__(self, ceph, cluster):
         super().__init__(cluster, STORAGE_CLASS, {"clusterID": ceph.fsid, "pool": POOL, "imageFeatures": "layering"})
-        self._ceph, self._folder = ceph, cluster.machine.folder / "rbd"
+        self._ceph, self._folder = ceph, cluster.folder / "rbd"
         self._folder.mkdir(exist_ok=True)
         (self._folder / "second-writers").write_text("")
-        self._start([cluster.machine], "rbd", self._folder, ceph.environment)
+        self._start("rbd", self._folder, ceph.environment)
 
     def second_writers(self):
         """A line for each time that this cluster has opened an image which another client had open."""

@@ -58,6 +58,7 @@ TALOS = Distribution(
     pod_security="baseline",
 )
 TALOS_WITH_ITS_OWN_NETWORKS = replace(TALOS, pod_network="10.244.0.0", service_network="10.96.0.0")
+COMPONENTS = ("coredns", "traefik", "local-path")
 SERVERS = ("etcd", "kine", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 SQLITE_OPTIONS = "_journal_mode=WAL&_busy_timeout=30000&_synchronous=OFF&_txlock=immediate"
 NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30")
@@ -66,7 +67,7 @@ NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-d
 class Cluster(ClusterApi):
     """The cluster whose server is a machine. Its database and its volumes are in the machine's /var, so they outlast `stop`."""
 
-    def __init__(self, machine, distribution, components=("coredns", "traefik", "local-path"), network="kube-proxy"):
+    def __init__(self, machine, distribution, components=COMPONENTS, network="kube-proxy"):
         super().__init__(machine.name, machine.address, machine.folder / distribution.name)
         self.machine, self.distribution, self._components = machine, distribution, components
         self.network, self.has_cilium = network, network == "cilium"

@@ -18,7 +18,7 @@ class ClusterApi:
     def __init__(self, name, address, folder):
         self.name, self.url, self.folder = name, f"https://{address}:6443", folder
         self.kubeconfig = folder / "kubeconfig"
-        self.nodes = []  # each has `machine`, `runs`, `starts`, `enter`, `var` and `cni_folder`
+        self.nodes = []  # each has `machine`, `runs`, `starts`, `enter`, `process_id`, `var` and `cni_folder`
         self._session = requests.Session()
         self._session.trust_env = False
         # A kept connection can lead to a machine that has given up the virtual address since.

@@ -6,6 +6,7 @@ from pathlib import Path
 from tests.e2e.site.waiting import Repeated, wait_for
 
 STORAGE = "/apis/storage.k8s.io/v1"
+PLUGIN = ("unshare", "--mount", "/usr/bin/python3", "-I", Path(__file__).with_name("csi_plugin.py"))
 PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 
@@ -16,8 +17,8 @@ class CsiDriver(ABC):
 
     def __init__(self, cluster, storage_class, parameters):
         self._cluster, self._storage_class, self._parameters = cluster, storage_class, parameters
-        self._machines = []
-        self._controller = None
+        self._plugins = {}  # for each node that has one, the number of the start of that node
+        self._controllers = []
 
     @abstractmethod
     def _create(self, claim, size):
@@ -31,18 +32,37 @@ class CsiDriver(ABC):
     def _delete(self, handle):
         """Deletes the data of a released volume."""
 
-    def _start(self, machines, kind, folder, environment=None):
-        """`kind`, `folder`: the last arguments of the plugin."""
-        cluster, self._machines = self._cluster, machines
-        plugin = ["unshare", "--mount", "/usr/bin/python3", "-I", Path(__file__).with_name("csi_plugin.py"), self.name]
-        for machine in machines:
-            socket = machine.var / f"lib/kubelet/plugins_registry/{kind}.sock"
-            machine.start(self.name, [*plugin, machine.process_id("node"), socket, kind, folder], environment)
-        storage_class = {"metadata": {"name": self._storage_class}, "provisioner": self.name, "parameters": self._parameters}
-        cluster.request("POST", f"{STORAGE}/storageclasses", storage_class).raise_for_status()
-        for node in (machine.name for machine in machines):
-            wait_for(f"the CSI plugin of {node}", lambda node=node: cluster.get(f"{STORAGE}/csinodes/{node}")["spec"]["drivers"])
-        self._controller = Repeated(self._reconcile, 0.5)
+    def _start(self, kind, folder, environment=None):
+        """Creates the class unless the cluster has it. `kind`, `folder`: the last arguments of the plugin."""
+        cluster = self._cluster
+        self._controllers.append(Repeated(lambda: self._follow_nodes(kind, folder, environment), 0.5))
+        if cluster.get(f"{STORAGE}/storageclasses/{self._storage_class}") is None:
+            storage_class = {"metadata": {"name": self._storage_class}, "provisioner": self.name, "parameters": self._parameters}
+            cluster.request("POST", f"{STORAGE}/storageclasses", storage_class).raise_for_status()
+        for name in (node.machine.name for node in cluster.running_nodes()):
+            wait_for(f"the CSI plugin of {name}", lambda name=name: cluster.get(f"{STORAGE}/csinodes/{name}")["spec"]["drivers"])
+        self._controllers.append(Repeated(self._reconcile, 0.5))
+
+    def _follow_nodes(self, kind, folder, environment):
+        """A plugin starts and ends with its node."""
+        for node, start in list(self._plugins.items()):
+            if not node.runs or node.starts != start:
+                self._stop_plugin(node)
+        for node in self._cluster.nodes:
+            sockets = node.var / "lib/kubelet/plugins_registry"
+            if node.runs and node not in self._plugins and sockets.exists():
+                self._plugins[node] = node.starts
+                arguments = [self.name, node.machine.name, node.process_id, sockets / f"{kind}.sock", kind, folder]
+                node.machine.start(self._process_name, [*node.enter, *PLUGIN, *arguments], environment)
+
+    @property
+    def _process_name(self):
+        """One machine can be a node of both clusters in turn."""
+        return f"{self.name}.{self._cluster.name}"
+
+    def _stop_plugin(self, node):
+        node.machine.stop(self._process_name)
+        del self._plugins[node]
 
     def _reconcile(self):
         cluster = self._cluster
@@ -77,6 +97,7 @@ class CsiDriver(ABC):
         self._cluster.patch(f"{STORAGE}/volumeattachments/{attachment['metadata']['name']}/status", {"status": status})
 
     def stop(self):
-        self._controller.stop()
-        for machine in self._machines:
-            machine.stop(self.name)
+        for controller in self._controllers:
+            controller.stop()
+        for node in list(self._plugins):
+            self._stop_plugin(node)

@@ -1,6 +1,6 @@
 """A CSI node plugin that mounts a file through a loop device: an RBD image behind rbd-fuse, because not every kernel has `rbd`, or a plain file.
 
-    /usr/bin/python3 csi_plugin.py DRIVER PROCESS SOCKET rbd|files FOLDER
+    /usr/bin/python3 csi_plugin.py DRIVER NODE PROCESS SOCKET rbd|files FOLDER
 
 It mounts in the namespaces of PROCESS, the node. rbd-fuse stays outside them: as their last process, it would wait for its own file system.
 """
@@ -9,6 +9,7 @@ import json
 import os
 import subprocess
 import sys
+import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -81,20 +82,58 @@ class RbdImages:
             self._clients.pop(handle).wait()
 
 
+class Mounts:
+    """The mounts of a node that has the programs of this computer."""
+
+    def __init__(self, process):
+        self._process = process
+        self._in_node = ("nsenter", f"--mount=/proc/{process}/ns/mnt", f"--pid=/proc/{process}/ns/pid_for_children")
+
+    def has(self, path):
+        return f" {path} " in Path(f"/proc/{self._process}/mountinfo").read_text()
+
+    def add_device(self, device, path):
+        run(*self._in_node, "mount", device, path)
+
+    def bind(self, source, path, *, read_only):
+        if not self.has(path):
+            run(*self._in_node, "mkdir", "-p", path)
+            run(*self._in_node, "mount", "-o", "bind", source, path)
+        if read_only:
+            run(*self._in_node, "mount", "-o", "remount,bind,ro", source, path)
+
+    def remove(self, path):
+        if self.has(path):
+            run(*self._in_node, "umount", path)
+
+
+class MountsOfTalos(Mounts):
+    """Real Talos has only BusyBox, and its root may not mount a device."""
+
+    def __init__(self, process):
+        super().__init__(process)
+        self._in_node += (f"--user=/proc/{process}/ns/user", "/usr/local/libexec/busybox")
+
+    def add_device(self, device, path):
+        passing = (sys.executable, "-I", Path(__file__).parent / "talos_files/pass_mount.py")
+        with tempfile.TemporaryDirectory() as folder:
+            run("unshare", "--mount", "sh", "-c", 'mount "$0" "$1" && shift && exec "$@"', device, folder, *passing, folder, self._process, path)
+
+
 class Plugin(grpc.GenericRpcHandler):
     """The calls of one kubelet. Field 1 of each request is the handle of a volume."""
 
-    def __init__(self, driver, process, volumes):
+    def __init__(self, driver, node, mounts, volumes):
+        self._mounts = mounts
         self._volumes = volumes
-        self._in_node = ("nsenter", f"--mount=/proc/{process}/ns/mnt", f"--pid=/proc/{process}/ns/pid_for_children")
         self._calls = {
             "GetInfo": lambda _request: encode("CSIPlugin", driver, "", "1.0.0"),
             "NotifyRegistrationStatus": lambda _request: None,
-            "NodeGetInfo": lambda _request: encode(process),
+            "NodeGetInfo": lambda _request: encode(node),
             "NodeGetCapabilities": lambda _request: b"\x0a\x04\x0a\x02\x08\x01",  # STAGE_UNSTAGE_VOLUME
             "NodeStageVolume": lambda request: self._stage(request[1], request[3]),
-            "NodePublishVolume": lambda request: self._mount(request[3], request[4], "bind,ro" if request.get(6) else "bind"),
-            "NodeUnpublishVolume": lambda request: self._unmount(request[2]),
+            "NodePublishVolume": lambda request: mounts.bind(request[3], request[4], read_only=request.get(6)),
+            "NodeUnpublishVolume": lambda request: mounts.remove(request[2]),
             "NodeUnstageVolume": lambda request: self._unstage(request[1], request[2]),
         }
 
@@ -102,19 +141,8 @@ class Plugin(grpc.GenericRpcHandler):
         call = self._calls.get(details.method.rpartition("/")[2])
         return call and grpc.unary_unary_rpc_method_handler(lambda request, _context: call(decode(request)) or b"")
 
-    def _is_mounted(self, path):
-        return subprocess.run([*self._in_node, "mountpoint", "--quiet", path], check=False).returncode == 0
-
-    def _mount(self, source, path, options):
-        if not self._is_mounted(path):
-            run(*self._in_node, "mount", "--mkdir", "--options", options, source, path)
-
-    def _unmount(self, path):
-        if self._is_mounted(path):
-            run(*self._in_node, "umount", path)
-
     def _stage(self, handle, path):
-        if self._is_mounted(path):
+        if self._mounts.has(path):
             return
         # While the device is open here, `--detach` only marks it. It then ends with its last user, even if the test is killed.
         with Path(run("losetup", "--find", "--show", self._volumes.open(handle))).open("rb") as device:
@@ -122,16 +150,18 @@ class Plugin(grpc.GenericRpcHandler):
             self._volumes.look_for_other_writers(handle)
             if not any(device.read(4096)):
                 run("mkfs.ext4", "-q", "-E", "nodiscard", device.name)
-            self._mount(device.name, path, "rw")
+            self._mounts.add_device(device.name, path)
 
     def _unstage(self, handle, path):
-        self._unmount(path)
+        self._mounts.remove(path)
         self._volumes.close(handle)
 
 
-def main(driver, process, socket, kind, folder):
+def main(driver, node, process, socket, kind, folder):
     volumes = {"rbd": RbdImages, "files": Files}[kind](Path(folder))
-    server = grpc.server(ThreadPoolExecutor(4), [Plugin(driver, process, volumes)])
+    mounts = Mounts(process) if Path(f"/proc/{process}/ns/user").samefile("/proc/self/ns/user") else MountsOfTalos(process)
+    server = grpc.server(ThreadPoolExecutor(4), [Plugin(driver, node, mounts, volumes)])
+    os.umask(0)  # the kubelet of Talos is another user of this computer
     os.chdir(Path(socket).parent)  # the whole path can be too long for a socket
     server.add_insecure_port(f"unix:{Path(socket).name}")
     server.start()

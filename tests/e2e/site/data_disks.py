@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tests.e2e.site.k3s_host import WRAPPERS
 from tests.e2e.site.network import run
-from tests.e2e.site.talos_root import FILES, FIRST_ID
+from tests.e2e.site.talos_root import FILES
 
 
 class LoopDisk:
@@ -56,12 +56,12 @@ def use_real_disks(host):
 
 
 def mount_if_configured(talos, disk):
-    """Does for real Talos in a container what it would do on a machine. Its root is another user of this computer, who needs the files."""
+    """Does for real Talos in a container what it would do on a machine."""
     folder = talos.var / "mnt" / disk.uuid
     if talos.runs and not folder.exists() and disk.uuid in [document["name"] for document in talos.documents("ExistingVolumeConfig")]:
         folder.mkdir(parents=True)
-        prepare = f"mount {disk.device} {folder} && chown -R {FIRST_ID}:{FIRST_ID} {folder} && chmod 755 {folder}"
-        passing = f"{sys.executable} -I {FILES}/pass_mount.py {folder} $(pgrep --oldest --full ^/sbin/init) /var/mnt/{disk.uuid}"
+        prepare = f"mount {disk.device} {folder} && chmod 755 {folder}"
+        passing = f"{sys.executable} -I {FILES}/pass_mount.py {folder} {talos.process_id} /var/mnt/{disk.uuid}"
         run("unshare", "--mount", "sh", "-c", f"{prepare} && {passing}")
 
 

@@ -4,6 +4,7 @@ import json
 import shutil
 from pathlib import Path
 
+from portkey_migrate.lab.worlds.hardware import uuid_of
 from tests.e2e import programs
 from tests.e2e.site import cilium, control_groups, registry
 from tests.e2e.site.images import GO_SETTINGS
@@ -110,6 +111,11 @@ class Node:
     def runs(self):
         return self.machine.runs("node")
 
+    @property
+    def process_id(self):
+        """A process with the mounts of the node."""
+        return self.machine.process_id("node")
+
 
 def _prepare(cluster, machine, folder):
     """Writes the files of a node, and returns the command that runs it."""
@@ -123,6 +129,7 @@ def _prepare(cluster, machine, folder):
         "registries/_default/hosts.toml": f'[host."http://{registry.NAME}:{registry.PORT}"]\ncapabilities = ["pull", "resolve"]\n',
         "kubelet.json": json.dumps(_kubelet_configuration(cluster)),
         "kube-proxy.json": json.dumps(_proxy_configuration(cluster)),
+        "uuid": f"{uuid_of(machine.name)}\n",
         "os-release": f'PRETTY_NAME="{distribution.os_name}"\nID=linux\n',
     }
     for name, text in files.items():

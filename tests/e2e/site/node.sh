@@ -11,6 +11,9 @@ mkdir /run/lock /run/netns /run/proc
 mount --rbind "$var" /var
 mount --bind "$configuration/os-release" /etc/os-release
 [ ! -e /etc/localtime ] || mount --bind "$configuration/localtime" /etc/localtime
+for identity in /sys/class/dmi/id/product_uuid /etc/machine-id; do # the kubelet reports the first that exists as systemUUID
+    [ ! -e $identity ] || mount --bind "$configuration/uuid" $identity
+done
 
 # The control groups and the kernel's settings belong to the computer that runs the tests, so the node may only read them. Those of the
 # network are the node's own. crun refuses a mixture of both versions of control groups.

@@ -41,6 +41,10 @@ class TalosContainer:
     def runs(self):
         return self._host.runs("talos")
 
+    @property
+    def process_id(self):
+        return self._host.process_id("talos")
+
     def stop(self):
         """Ends all its processes at once, as a power cut would."""
         self.enter = ["false"]

@@ -26,7 +26,7 @@ def describe(talos):
     filters = {
         **{kind: f"{{spec: ({json.dumps(specs)} | .[])}}" for kind, specs in lists.items()},
         "links": f'.[] | (.spec | select(.kind == "veth")) |= . + {{kind: "", permanentAddr: {permanent}}}',
-        "platformmetadata": '.[] | .spec.platform = "metal"',
+        "platformmetadata": f'.[] | .spec.platform = "{talos.platform}"',
     }
     folder = _folder(talos.machine)
     folder.mkdir(exist_ok=True)

@@ -21,6 +21,7 @@ class TalosMachine:
         """The attributes can be changed until the machine starts."""
         self.machine, self.disks = machine, disks
         self.has_permanent_mac = True
+        self.platform = "metal"  # of its ISO
         self.finds_installer = lambda: True  # asked for each configuration. Without it, Talos restarts in maintenance, and no disk changes
         self.system_disk = None  # on which Talos is installed
         self.is_configured = False
@@ -38,6 +39,11 @@ class TalosMachine:
     @property
     def enter(self):
         return self._container.enter
+
+    @property
+    def process_id(self):
+        """A process with the mounts and the users of Talos."""
+        return self._container.process_id
 
     def start_from_iso(self):
         """Starts Talos in maintenance, at the address that the machine had. After an installation it restarts from its disk."""

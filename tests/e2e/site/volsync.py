@@ -37,7 +37,8 @@ def _metadata(name, owner):
 
 
 def _claim(name, owner, storage_class):
-    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "storageClassName": storage_class}
+    size = owner["spec"]["restic"].get("cacheCapacity", "1Gi")
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}, "storageClassName": storage_class}
     return {"metadata": _metadata(name, owner), "spec": spec}
 
 
@@ -119,7 +120,16 @@ class VolSync:
             claims["cache"] = f"{name}-cache"
             self._ensure_claim(claims["cache"], source, restic.get("cacheStorageClassName"))
         annotations = self._cluster.get(f"/api/v1/namespaces/{source['metadata']['namespace']}")["metadata"].get("annotations", {})
-        return _mover(name, source, MOVER if restic else "echo /data/*", claims, is_privileged=annotations.get(PRIVILEGED) == "true")
+        job = _mover(name, source, MOVER if restic else "echo /data/*", claims, is_privileged=annotations.get(PRIVILEGED) == "true")
+        job["spec"]["template"]["spec"]["nodeSelector"] = self._node_with(source["metadata"]["namespace"], claims["data"])
+        return job
+
+    def _node_with(self, namespace, claim):
+        """The selector for the node of a running Pod that has the claim."""
+        for pod in self._cluster.get(f"/api/v1/namespaces/{namespace}/pods?fieldSelector=status.phase=Running")["items"]:
+            if claim in (volume.get("persistentVolumeClaim", {}).get("claimName") for volume in pod["spec"].get("volumes", ())):
+                return {"kubernetes.io/hostname": pod["spec"]["nodeName"]}
+        return {}
 
     def _reconcile(self, source, now):
         cluster, namespace, name = self._cluster, source["metadata"]["namespace"], source["metadata"]["name"]

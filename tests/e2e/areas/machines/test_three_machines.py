@@ -51,7 +51,7 @@ def three_machines(tmp_path, installed, site, apps_on_boards):
         stack.callback(site.computer.stop, "backups")
         home = Home(tmp_path, installed, site, machines["hall"], two_disks())
         stack.callback(home.close)
-        home.stack, home.backups, home.proxmox = stack, volsync.VolSync(home.source), Proxmox(site, tmp_path, {100: "hall"})
+        home.stack, home.backups, home.proxmox = stack, volsync.VolSync(home.source), Proxmox(site, tmp_path, {100: {"name": "hall", "host": "pve"}})
         stack.callback(home.backups.stop)
         stack.callback(home.proxmox.stop)
 
@@ -168,7 +168,7 @@ def convert_it_again(home):
 
 
 def block_vaultwarden_twice(home):
-    home.proxmox.snapshots[100].clear()
+    home.proxmox.vms[100].snapshots.clear()
     assert home.blocking_checks("app vaultwarden") == ["vm-snapshot-exists"]
     home.do("rollback task vm-snapshots")
     home.do("advance task vm-snapshots")

@@ -16,7 +16,7 @@ BACKUP = f"{volsync.API}/namespaces/vaultwarden/replicationsources/vaultwarden"
 
 @pytest.fixture
 def proxmox(case, tmp_path):
-    proxmox = Proxmox(case.site, tmp_path, {100: "attic"})
+    proxmox = Proxmox(case.site, tmp_path, {100: {"name": "attic", "host": "pve"}})
     case.environment["PROXMOX_TOKEN"] = TOKEN
     case.edit(case.settings, {"proxmox": proxmox.settings})
     yield proxmox
@@ -55,7 +55,7 @@ def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
     assert objects(case) == before
     assert "vm-snapshot" in assert_report(case, "planned", "source")["note"]
     case.migrate("advance task vm-snapshots -y")
-    assert len(proxmox.snapshots[100]) == 1
+    assert len(proxmox.vms[100].snapshots) == 1
 
     with backups.missed(BACKUP):
         before = objects(case)

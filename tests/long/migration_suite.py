@@ -49,7 +49,8 @@ FOUND_BY = {
     "machine-lost-after-installation": "talos-runs-from-its-disk",
     "talos-learner-stuck": "node-has-joined",
     "vm-task-failed": "power-on",
-    "pods-do-not-fit": "plan-can-finish",  # its own check fails too, but an error names only the first
+    # Their own checks fail too, but an error names only the first. `plan-can-finish` runs those of the later machines.
+    **dict.fromkeys(("pods-do-not-fit", "other-vm", "talos-configuration-invalid"), "plan-can-finish"),
     "node-reboots-itself": "k3s-keeps-quorum",
 }
 #: A task meets it, and not a machine.

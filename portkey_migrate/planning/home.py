@@ -324,6 +324,7 @@ def summary(home: Home) -> dict[str, Any]:
             for app in home.apps
         },
         "machines": sorted(machine.name for machine in home.machines),
+        "read": sorted(name for name, facts in home.facts.items() if not facts.unread),
     }
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
@@ -18,7 +18,7 @@ from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.workloads.members import replicating_apps
 from portkey_migrate.commands.session import plan_folder
 from portkey_migrate.commands.session.connections import Connections, environment
-from portkey_migrate.commands.session.init_machines import Unread, read_vms, unread_machines, with_facts
+from portkey_migrate.commands.session.init_machines import Unread, read_vms, refuse_to_forget, unread_machines, with_facts
 from portkey_migrate.commands.session.other_migrations import other_migration_in, refuse
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
@@ -177,10 +177,13 @@ def read_home(request: Request, connections: Connections, state: Path, other_mig
     return home
 
 
-def with_machines(home: Home, connections: Connections, command: Sequence[str], progress: Callable[[str], None]) -> Home:
-    """The home with what its machines say, if a plan can convert them. `command`: this one, for a remedy."""
+def with_machines(
+    home: Home, connections: Connections, command: Sequence[str], progress: Callable[[str], None], were_read: Collection[str] = ()
+) -> Home:
+    """The home with what its machines say, if a plan can convert them. `command`: this one, for a remedy. `were_read`: by an earlier run."""
     retirement.check_named_machines(home, command)
     home = with_facts(home, connections, progress)
+    refuse_to_forget(home, were_read, command)
     retirement.refuse_boards_without_overlay(home, command)
     return home
 

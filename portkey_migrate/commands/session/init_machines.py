@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, TypedDict, cast
 
 from portkey_migrate.commands.session.connections import Connections
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.model import Node, Ref, value_at
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.planning.files.folders import large_folders
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.machine_facts import read_machines
@@ -61,6 +62,19 @@ def with_facts(home: Home, connections: Connections, progress: Callable[[str], N
     facts = read_machines(hosts, connections.ports.tasks, wanted)
     progress("Writing the plan")
     return home.with_facts(facts)
+
+
+def refuse_to_forget(home: Home, were_read: Collection[str], command: Sequence[str]) -> None:
+    """A proposal without the answers of a node would lack its disks, its network and its patches."""
+    silent = sorted(name for name, facts in home.facts.items() if facts.unread and name in were_read)
+    if silent:
+        first = home.facts[silent[0]]
+        remedy = first.remedy if isinstance(first.remedy, Fix) else Fix(first.remedy)
+        raise Unreachable(
+            f"{listed(silent)} cannot be read, so the plan would lose what `init` has read there before",
+            why=". To give access, ".join(filter(None, (first.unread.rstrip("."), remedy.text))),
+            hint=[*([Hint(remedy.to_copy, "has to work without a question")] if remedy.to_copy else []), shell_line(command)],
+        )
 
 
 def unread_machines(home: Home, settings: Settings) -> Unread | None:

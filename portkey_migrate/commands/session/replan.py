@@ -16,7 +16,7 @@ from portkey_migrate.commands.session.plan_files import load_draft
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Holder, PlanInvalid, Refused
-from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import lock, seal, state_files
 from portkey_migrate.journal.queries import ReadOnlyJournal
@@ -126,7 +126,13 @@ class _Replanning:
             home = replace(home, answers=answers, target=None if plan.nodes else home.target)
             return with_facts(home, self.connections, self.progress) if any(app.name not in plan.apps for app in home.apps) else home
         home = replace(home, answers=answers, retired=[*dict.fromkeys([*retired, *home.retired])], overlays={**boards, **home.overlays})
-        return init.with_machines(home, self.connections, [*request.command(self.options), "--replan"], self.progress)
+        command = [*request.command(self.options), "--replan"]
+        return init.with_machines(home, self.connections, command, self.progress, were_read=self._read_before(versions))
+
+    def _read_before(self, versions: Versions) -> Sequence[str]:
+        """The nodes whose answers are in the plan. An earlier release has not recorded them, but it could write a MAC address only for these."""
+        with_mac = [name for name, node in versions.wrote.nodes.items() if isinstance(value_at(node, "mac"), str)]
+        return [*(init.load_seen(self.state) or {}).get("read", with_mac)]
 
     def _choose(self, home: Home, plan: Plan, versions: Versions, proposed: Version) -> tuple[Draft, list[Obstacle]]:
         """The new plan, and the obstacle of its order. An order that the owner has made or begun stays unless only the proposed one works."""

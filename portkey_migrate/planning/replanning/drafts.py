@@ -10,6 +10,7 @@ from itertools import chain
 from portkey_migrate.apps.gitops.folder import HEADER
 from portkey_migrate.core.model import value_at
 from portkey_migrate.planning.replanning.merging import Merge
+from portkey_migrate.planning.replanning.own_layout import OwnLayout
 from portkey_migrate.planning.replanning.parts import Part
 from portkey_migrate.planning.replanning.phase_texts import PhaseText, by_stem, subject_of, with_phases
 from portkey_migrate.planning.replanning.versions import APPS, MIGRATION, Version, Versions
@@ -93,11 +94,22 @@ class Draft:
         return updated
 
     @cached_property
+    def _layout(self) -> OwnLayout:
+        return OwnLayout(self.versions.wrote.phases, self.versions.owners.phases)
+
+    @property
+    def _keeps_phases(self) -> bool:
+        """Whether the owner's phases stay: with their own order, or because `init` proposes the same ones as before."""
+        versions = self.versions
+        has_same_order = versions.owners.order == versions.wrote.order == self.proposed.order
+        return self.keeps_order or (has_same_order and self.proposed.layout == versions.wrote.layout != versions.owners.layout)
+
+    @cached_property
     def phases(self) -> list[PhaseText]:
-        owners = self._updated(self.versions.owners.phases, self._shared.has)
+        owners = self._updated(self._layout.phases, self._shared.has)
         proposed = self._updated(self.proposed.phases, self._is_proposed)
         proposed = [replace(phase, name="") for phase in proposed]
-        phases = self._in_owners_order(owners, proposed) if self.keeps_order else self._in_proposed_order(owners, proposed)
+        phases = self._in_owners_order(owners, proposed) if self._keeps_phases else self._in_proposed_order(owners, proposed)
         return [phase for phase in phases if phase.rows]
 
     def _is_proposed(self, subject: str) -> bool:
@@ -112,7 +124,8 @@ class Draft:
 
     def _in_proposed_order(self, owners: Sequence[PhaseText], proposed: Sequence[PhaseText]) -> list[PhaseText]:
         phases = [phase.only(self.versions.begun.__contains__) for phase in owners[: len(self.versions.begun_phases)]]
-        later = [phase for phase in proposed if phase.rows]
+        moved = {task for task, row in _tasks_of(owners).items() if task in self._layout.moved_tasks and not _relocated_app(row)}
+        later = [phase.only(lambda subject: subject not in moved) for phase in self._layout.with_comments(proposed) if phase.rows]
         if phases and later and self._continues(phases[-1], later[0]):
             phases[-1] = replace(phases[-1], rows=[*phases[-1].rows, *later.pop(0).rows])
         phases += later
@@ -120,11 +133,11 @@ class Draft:
         return woven(phases, owners, _subjects(owners) - _subjects(phases))
 
     def _continues(self, begun: PhaseText, proposed: PhaseText) -> bool:
-        return begun.stem == proposed.stem and begun.name not in self.versions.ended and not self.versions.is_under_way
+        return begun.identity == proposed.identity and begun.name not in self.versions.ended and not self.versions.is_under_way
 
 
 def _with_owners_keys(phases: Sequence[PhaseText], owners: Sequence[PhaseText], wrote: Sequence[PhaseText]) -> Iterator[PhaseText]:
-    """A phase keeps the keys and comments of its counterpart. The owner's goal stays while it has the same apps and machines."""
+    """A phase keeps the name, the keys and the comments of its counterpart. The owner's goal stays while it has the same apps and nodes."""
     goals = [phase.file.value["goal"] for phase in wrote]
     counterparts = by_stem(owners)
     for identity, phase in by_stem(phases).items():

@@ -38,6 +38,11 @@ class PhaseText:
     name: str = ""
     ending: str = ".yaml"
     after: str = ""  # the name of the phase before it, in the plan from which its text comes
+    proposed_stem: str = ""  # that of `init`, if this is a phase of the owner
+
+    @property
+    def identity(self) -> str:
+        return self.proposed_stem or self.stem
 
     @property
     def subjects(self) -> list[str]:
@@ -82,8 +87,8 @@ def by_stem(phases: Sequence[PhaseText]) -> dict[tuple[str, int], PhaseText]:
     seen = Counter[str]()
     found = {}
     for phase in phases:
-        found[phase.stem, seen[phase.stem]] = phase
-        seen[phase.stem] += 1
+        found[phase.identity, seen[phase.identity]] = phase
+        seen[phase.identity] += 1
     return found
 
 

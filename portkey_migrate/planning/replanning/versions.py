@@ -12,7 +12,7 @@ from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.plan.loader import texts_at
 from portkey_migrate.planning.answers import Answers, Choices
 from portkey_migrate.planning.replanning.parts import Part, is_question, parse
-from portkey_migrate.planning.replanning.phase_texts import PhaseText, read_phases
+from portkey_migrate.planning.replanning.phase_texts import PhaseText, read_phases, subjects_of
 
 MIGRATION = "phases/migration.yaml"
 APPS = "phases/apps.yaml"
@@ -63,6 +63,11 @@ class Version:
         """The rows of each phase that has apps or machines, without its tasks."""
         phases = (phase.only(lambda subject: not subject.startswith("task/")) for phase in self.phases)
         return [[row.value for row in phase.rows] for phase in phases if phase.rows]
+
+    @property
+    def layout(self) -> list[tuple[str, list[list[str]]]]:
+        """The stem of each phase, with the subjects of its rows."""
+        return [(phase.stem, [*map(subjects_of, phase.rows)]) for phase in self.phases]
 
 
 @dataclass(frozen=True)

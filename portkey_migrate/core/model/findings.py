@@ -96,6 +96,7 @@ FINDINGS: dict[str, Row] = {
     "missing": Risk(7, "an object of K3s that Talos lacks without a reason", "object"),
     "backup-before-conversion": Risk(7, "an overdue backup of VolSync when a node is converted", "PVC"),
     "snapshot-before-downtime": Risk(7, "a VM whose snapshot is missing when an app stops, although it was not at its preparation", None),
+    "other-program": Loss(7, "a program outside K3s on a node, to which a Service or a DNS setting leads", "Service, ConfigMap, node or namespace"),
     "pool-overlap": Risk(7, "a load balancer pool that contains a VIP, or the IP address of a node, a gateway or a Service of K3s", "address"),
 }
 

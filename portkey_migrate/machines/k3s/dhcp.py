@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
+from functools import partial
 from itertools import chain, takewhile
-from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import has_to_move, name_of
@@ -22,21 +21,10 @@ from portkey_migrate.inspection.nodes.placement import place, places_of
 from portkey_migrate.inspection.workloads.in_containers import live_entries
 from portkey_migrate.machines.drain import may_wait
 from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, read_listeners
 
-_SOCKETS = "ss -Hulpn 'sport = :67' 2>/dev/null || true"
-_SOCKET = re.compile(r'(?P<address>[^\s%]+)(%(?P<link>\S+))?:67\s.*?\(\("(?P<program>[^"]*)",pid=(?P<pid>\d+)')
-_ANY_ADDRESS = ("0.0.0.0", "*", "[::]", "255.255.255.255")  # noqa: S104 (they are read, not bound)
+_PORT = 67
 _REMEDY = "let your router serve DHCP meanwhile, with the same reservations, and turn it off here (docs/reference/machines.md#your-dhcp-server)"
-
-
-class Listener(NamedTuple):
-    """A process that has the port of DHCP open in the network of its machine."""
-
-    program: str
-    control_groups: str
-
-    def belongs_to(self, pod: Object) -> bool:
-        return f"pod{pod['metadata'].get('uid')}" in self.control_groups.replace("_", "-")  # systemd's names have no dashes
 
 
 def stopped_servers(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
@@ -66,11 +54,11 @@ def _result(context: Context, node: Node, what: str, subject: str, server: str) 
 
 def _listeners(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[Listener]:
     """Without the servers of other networks, such as that on the bridge of libvirt."""
-    machine = f"{node.name}@{address}"
     link = hardware.link_with(address)
-    for socket in _SOCKET.finditer(hosts_of(context).output(machine, _SOCKETS)):
-        if socket["address"] in (*_ANY_ADDRESS, address) and (link is None or socket["link"] in (None, link.name)):
-            yield Listener(socket["program"], hosts_of(context).output(machine, f"cat /proc/{socket['pid']}/cgroup || true"))
+    for listener in read_listeners(partial(hosts_of(context).output, f"{node.name}@{address}")):
+        is_in_the_network = listener.address in (*ANY_ADDRESS, address) and (link is None or listener.link in ("", link.name))
+        if (listener.protocol, listener.port) == ("udp", _PORT) and listener.program and is_in_the_network:
+            yield listener
 
 
 def _is_server(context: Context, pod: Object, listeners: Sequence[Listener]) -> bool:

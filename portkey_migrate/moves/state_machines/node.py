@@ -20,6 +20,7 @@ CONVERSION = (
     "machine-firmware-fits",
     "machine-reaches-what-talos-needs",
     "network-fits-talos",
+    "no-program-is-lost-with-the-node",
     "node-disk-has-no-data",
     "permissions-suffice",
     "proxmox-has-room",

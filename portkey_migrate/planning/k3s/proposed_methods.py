@@ -15,8 +15,9 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.data.databases.servers import engine_of
 from portkey_migrate.data.discovery import volume_of
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.inspection.assignment.objects import CLAIM, Object
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.nodes.devices import has_portable_device
+from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.inspection.nodes.machine_data import data_folders, only_node, single_files
 from portkey_migrate.inspection.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.inspection.storage.ways import Ways, storage_of
@@ -45,6 +46,10 @@ def _without_workloads(app: AssignedApp, assignment: Assignment) -> Proposal:
     destinations: set[str] = set()
     for service in app.of_kind("Service"):
         destinations.update(assignment.external.destinations(service))
+    nodes = [ObjectMeta(node).name for node in assignment.index.list("source", "Node") if destinations & {ObjectMeta(node).name, address_of(node)}]
+    if nodes:
+        reason = f"no workload; it leads to the node {listed(nodes)}. A program outside K3s ends when its node gets Talos"
+        return Proposal("stateless", reason, "", {"soak": "0s"}, (), ())
     reason = f"no workload; both clusters lead to {listed(sorted(destinations))}" if destinations else "no workload; both clusters serve it"
     return Proposal("stateless", reason, "No downtime.", {"soak": "0s"}, (), ())
 

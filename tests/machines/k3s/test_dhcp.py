@@ -17,8 +17,8 @@ from tests.support.speedtest import make_object
 
 ADDRESS = "192.168.0.12"
 HARDWARE = Hardware(links=(Link("eth0", addresses=(f"{ADDRESS}/24",)),))
-LISTENS = 'UNCONN 0 0 0.0.0.0:67 0.0.0.0:* users:(("pihole-FTL",pid=702,fd=4))\n'
-GROUP = "0::/kubepods.slice/kubepods-besteffort.slice/kubepods-besteffort-pod1a2b_3c4d.slice/cri-containerd-5e.scope\n"
+LISTENS = 'udp UNCONN 0 0 0.0.0.0:67 0.0.0.0:* users:(("pihole-FTL",pid=702,fd=4))\n'
+GROUP = "/proc/702/cgroup:0::/kubepods.slice/kubepods-besteffort.slice/kubepods-besteffort-pod1a2b_3c4d.slice/cri-containerd-5e.scope\n"
 
 
 def pi_hole(active):

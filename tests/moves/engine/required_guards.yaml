@@ -88,7 +88,7 @@ node:
     longhorn-volumes-are-redundant no-data-ends-with-a-pod no-name-ends-with-k3s talos-disks-have-room talos-gets-the-registries waiting-apps-can-move
     pods-fit-on-other-nodes proxmox-has-room reboots-are-paused talos-configuration-is-valid talos-etcd-is-healthy talos-iso-exists
     talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free vm-is-the-machine vm-snapshot-exists
-    machine-reaches-what-talos-needs talos-gets-the-options
+    machine-reaches-what-talos-needs talos-gets-the-options no-program-is-lost-with-the-node
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   repeat installed installed: operator-can-answer
   rollback joined k3s: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer k3s-disk-is-whole
@@ -101,7 +101,7 @@ node, stopped:
     machine-firmware-fits network-fits-talos node-disk-has-no-data permissions-suffice proxmox-has-room talos-configuration-is-valid
     talos-etcd-is-healthy talos-iso-exists talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free
     vm-is-the-machine vm-snapshot-exists
-    machine-reaches-what-talos-needs
+    machine-reaches-what-talos-needs no-program-is-lost-with-the-node
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   repeat installed installed: operator-can-answer
   rollback joined k3s: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer k3s-disk-is-whole

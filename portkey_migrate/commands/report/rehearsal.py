@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Lines, Table
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import arguments
-from portkey_migrate.core.text import duration, listed, shell_word
+from portkey_migrate.core.text import count, duration, listed, shell_word
 
 SKIPPED = "skipped"  # the verdict if the lab can simulate no app of a home
 _EXITS = {"clean": 0, SKIPPED: 0, "blocked": 3}
@@ -48,7 +47,7 @@ class Rehearsal(NamedTuple):
             return [headline, *self._left_out(), *(self._comparison() or [Command("migrate preflight", "runs the checks on your cluster")])]
         place = "a simulation of your home" if "simplified" in result else result.get("world")
         out: list[Block] = [
-            Line(words.world(f"lab:{result.get('seed')}")),
+            Line(self._first_line()),
             Line(
                 f"{verdict}: {result.get('subject') or 'all moves so far'} in {place}, seed {result.get('seed')}",
                 strong=True,
@@ -87,6 +86,14 @@ class Rehearsal(NamedTuple):
         if result.get("subject"):  # moves by hand cannot be repeated with one command
             out.append(Command(self._again(), "repeats this run", "Again:"))
         return [*out, *self._comparison()]
+
+    def _first_line(self) -> str:
+        """A verdict is about the simulated apps only."""
+        simulated = len(self.result.get("apps") or ())
+        left_out = sum(subject.startswith("app/") for subject in self.result.get("not_simulated") or ())
+        is_whole_plan = self.result.get("subject") == "all"
+        apps = f"{simulated} of {simulated + left_out} apps" if is_whole_plan and left_out else count(simulated, "app")
+        return f"The lab has simulated {apps}. No real cluster was used."
 
     def _left_out(self) -> list[Block]:
         reasons = grouped((why, arguments(name)) for name, why in (self.result.get("not_simulated") or {}).items())

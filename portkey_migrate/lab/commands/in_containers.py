@@ -30,7 +30,7 @@ def act(world: Simulation, cluster: str, pod: Object, container: Object, action:
         return {"code": 1, "stdout": "", "stderr": "the lab runs no Redis\n"}
     if action == "restore":
         return {"stdout": "restored\n", "takes": world.latency("dump")}
-    is_postgres = "postgres" in container["image"]
+    is_postgres = _server_in(container) == "postgres"
     dump, count = ("pg_dumpall", "psql count") if is_postgres else ("mariadb-dump", "mariadb count")
     result = run_database_program(world, cluster, pod, container, dump if action == "dump" else count)
     if action == "dump" or result.get("code"):
@@ -38,11 +38,16 @@ def act(world: Simulation, cluster: str, pod: Object, container: Object, action:
     return {"stdout": "user|root\nscope|all\n" if action == "describe" else f"{result['stdout']}counted\n"}
 
 
+def _server_in(container: Object) -> str:
+    """The database server that an image is built on, by its name; "" for any other image."""
+    return next((server for server, words in _IMAGES.items() if re.search(words, container["image"])), "")
+
+
 def run_database_program(world: Simulation, cluster: str, pod: Object, container: Object, script: str) -> Result:
     """The result of a script in a container that runs."""
     for program, (server, answer) in _PROGRAMS.items():
         if re.search(rf"(^|[\s/;|&(]){re.escape(program)}(\s|$)", script):
-            if server not in container["image"]:
+            if server != _server_in(container):
                 return {"code": 127, "stdout": "", "stderr": f"sh: 1: {program}: not found\ncommand terminated with exit code 127\n"}
             if world.environment.databases_refuse_connections:
                 return {"code": 2, "stdout": "", "stderr": "FATAL:  sorry, too many clients already\ncommand terminated with exit code 2\n"}
@@ -101,7 +106,8 @@ def _mariadb(world: Simulation, container: Object, script: str, rows: Mapping[st
     return _query(script, rows, "\t", f"{number[1] if number else '11.8.2'}-MariaDB-ubu2404")
 
 
-#: Program → the word in the images that contain it, and its answer. Longer names come first.
+_IMAGES = {"postgres": "postgres|postgis|pgvecto|pgautoupgrade|timescale|vchord|paradedb", "mariadb": "mariadb|mysql|percona"}
+#: Program → the server whose images contain it, and its answer. Longer names come first.
 _PROGRAMS: dict[str, tuple[str, Callable[[Any, Object, str, Mapping[str, int]], Result]]] = {
     "pg_dumpall": ("postgres", _postgres_dump),
     "mariadb-dump": ("mariadb", _mariadb_dump),

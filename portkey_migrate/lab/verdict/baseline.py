@@ -26,7 +26,10 @@ def broken_apps(facts: Facts, seed: int) -> dict[str, str]:
     if world is None:
         return gaps | dict.fromkeys(facts["apps"], "the lab cannot build these clusters")
     world.run_until(world.now + _WATCHED)
-    return gaps | {name: _DOES_NOT_WORK for name in facts["apps"] if faults_before_any_move(world, name) or _has_stuck_pod(world, name)}
+    for name in facts["apps"]:
+        if faults := faults_before_any_move(world, name) or ["a Pod does not get ready"] * _has_stuck_pod(world, name):
+            gaps[name] = f"{_DOES_NOT_WORK}: {faults[0].removeprefix(f'{name}: ')}"
+    return gaps
 
 
 def _built(facts: Facts, seed: int) -> Simulation | None:

@@ -24,7 +24,6 @@ from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta
 from portkey_migrate.inspection.network.routes import ANY_HOST, entry_points_of, rules_of, tls_of
 from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.inspection.storage.nfs import share_of
-from portkey_migrate.inspection.storage.ways import NFS
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.apps import FoundApp
 from portkey_migrate.traffic.external_dns import policy_of
@@ -87,7 +86,6 @@ _MIDDLEWARES = "traefik.ingress.kubernetes.io/router.middlewares"  # an annotati
 _OF_DEPLOYERS = ("kustomize.toolkit.fluxcd.io/", "helm.toolkit.fluxcd.io/", "argocd.argoproj.io/")
 #: The lab does not replace the Pods of these kinds when their template changes. With digests, a move has no reason to change their images.
 _WITHOUT_ROLLOUTS = ("StatefulSet", "DaemonSet")
-_PROVISIONED = "pv.kubernetes.io/provisioned-by"
 
 
 class SimulatedObjects:
@@ -100,10 +98,10 @@ class SimulatedObjects:
         return kind in _SPECS and (kind not in _OF_TRAEFIK or self._ingress == "traefik")
 
     def class_of(self, claim: ObjectKey) -> str:
-        """The class of a claim in the lab; "" for a share that was made by hand. Whatever is copied is on the disk of a node."""
+        """The class of a claim in the lab; "" for a share, which keeps its server and its path. Whatever is copied is on the disk of a node."""
         mount = self._mounts[f"{claim.namespace}/{claim.name}"]
         if mount.way == REMOUNT:
-            return NFS_CLASS if mount.storage == NFS and _PROVISIONED in ObjectMeta(volume_of(self._assignment, claim)).annotations else ""
+            return ""
         return CEPH_CLASS if mount.way == REBIND else LOCAL_CLASS
 
     def manifest(self, key: ObjectKey, app: str) -> Manifest:

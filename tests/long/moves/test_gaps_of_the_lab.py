@@ -8,12 +8,16 @@ import yaml
 
 from portkey_migrate.commands.cli.main import main
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
+from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.lab.gitops.argocd_sync import contains
 from portkey_migrate.planning.k3s.contents import Contents
+from tests.homes.conftest import CASES
+from tests.homes.remedies import pods_of
 from tests.long.moves.test_own_home import own
 from tests.support.homes import home as lab_home
-from tests.support.manifests import manifest
+from tests.support.homes import home_with_objects
+from tests.support.manifests import claim, manifest, workload
 
 pytestmark = pytest.mark.world("fork")
 
@@ -56,7 +60,8 @@ def test_apps_that_do_not_work_before_any_move_are_left_out(attic, tmp_path):
     assert (document["verdict"], document["reasons"], document["refused"]) == ("clean", [], [])
     assert [(app["name"], app["state"]) for app in document["apps"]] == [("feeds", "reclaimed")]
     assert document["not_simulated"]["app/notes"] == "the lab cannot create its objects"
-    assert "even before a move" in document["not_simulated"]["app/photos"]
+    assert "even before a move: a Pod does not get ready" in document["not_simulated"]["app/photos"]
+    assert Rehearsal(document).blocks(wide=False)[0].text.startswith("The lab has simulated 1 of 4 apps.")
     with pytest.raises(Usage, match="app/blog is not simulated"):
         rehearsed("app/blog", tmp_path)
 
@@ -115,3 +120,26 @@ def test_routes_behind_a_login_of_another_namespace_are_rehearsed(tmp_path):
     document = rehearsed("all", tmp_path)
     assert (document["verdict"], document["reasons"], document["refused"]) == ("clean", [], [])
     assert {app["name"] for app in document["apps"]} == {"notes", "photos", "blog", "feeds"}
+
+
+def app_with_a_volume(name, image, path, **volume):
+    of_the_app, bound = claim(name, "data", capacity={"storage": "1Gi"}, accessModes=["ReadWriteOnce"], **volume)
+    of_the_app["spec"] |= {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    bound["metadata"]["annotations"]["pv.kubernetes.io/provisioned-by"] = "a-driver"
+    deployment = workload(f"Deployment/{name}/{name}", image=image, claims=["data"], spec={"selector": {"matchLabels": {"app": name}}})
+    pods_of(deployment)["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": path}]
+    return [manifest(f"Namespace//{name}"), of_the_app, bound, deployment]
+
+
+def test_shares_of_a_driver_and_databases_of_other_images_are_rehearsed(tmp_path):
+    driver = {"driver": "nfs.csi.k8s.io", "volumeAttributes": {"server": "192.0.2.5", "share": "/tank", "subdir": "media"}}
+    on_attic = {"required": {"nodeSelectorTerms": [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["attic"]}]}]}}
+    objects = [
+        *yaml.safe_load_all((CASES / "three-machines.yaml").read_text()),
+        *app_with_a_volume("media", "example.org/media:1", "/data", csi=driver),
+        *app_with_a_volume("files", "example.org/files:1", "/all", nfs={"server": "192.0.2.5", "path": "/tank"}),
+        *app_with_a_volume("forum", "pgvector/pgvector:pg14", "/var/lib/postgresql/data", local={"path": "/srv/forum"}, nodeAffinity=on_attic),
+    ]
+    own(home_with_objects(objects), tmp_path)
+    document = rehearsed("all", tmp_path)
+    assert (document["verdict"], document["refused"], len(document["apps"])) == ("clean", [], 3), document["not_simulated"]

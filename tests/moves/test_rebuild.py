@@ -155,6 +155,7 @@ def test_what_git_lacks_is_named(rebuild):
     by_hand = [manifest("Secret/notes/by-hand"), manifest("ClusterIssuer.cert-manager.io//acme", **COPIED), workload("Deployment/a/b", **COPIED)]
     of_others = [manifest("Secret/a/derived", owner=by_hand[1]), manifest("Secret/kube-system/portkey-migrate-journal"), manifest("ConfigMap/a/lock")]
     workloads = [workload("Deployment/kube-system/coredns"), workload("Deployment/c/web", **of_release("c", "d"))]
+    workloads.append(workload("Deployment/longhorn-system/csi-attacher", labels={"longhorn.io/managed-by": "longhorn-manager"}))
     needs = rebuild(objects=[*talos_with_flux(), *by_hand, *of_others, *workloads], engine="flux").needs
     assert needs.objects == ["ClusterIssuer acme", "Secret flux-system/deploy-key", "Secret notes/by-hand"]
     assert needs.installations == ["Deployment a/b", "release c/d"]

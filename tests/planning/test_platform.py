@@ -162,10 +162,29 @@ def test_chart_that_kustomize_renders_gets_its_files_of_values_or_a_doubt(plan_o
         "disks/values.yaml": {"persistence": {"defaultClassReplicaCount": 1}},
         "more.yaml": {},
     }
-    plan = plan_of(home_with([application, manager], {"disks": ChartValues({})}, git=git))
+    made_by_longhorn = workload("DaemonSet/longhorn-system/csi-plugin", image="longhornio/longhorn-manager:v1.9.1")
+    plan = plan_of(home_with([application, made_by_longhorn, manager], {"disks": ChartValues({})}, git=git))
     found = installation(plan, "longhorn")
     assert (found.version, [*found.values_of("--values")]) == ("1.9.1", files)
     assert ("values of longhorn were not found" in " ".join(plan.doubts)) == (not files)
+
+
+def local_path(**labels):
+    provisioner = workload("Deployment/storage/local-path-provisioner", image="rancher/local-path-provisioner:v0.0.32", labels=labels)
+    return [provisioner, manifest("StorageClass//local-path", provisioner="cluster.local/local-path-provisioner", reclaimPolicy="Retain")]
+
+
+def test_local_path_from_manifests_keeps_the_settings_of_its_class(plan_of):
+    overrides = installation(plan_of(home_with(local_path())), "local-path-provisioner").overrides
+    assert overrides["storageClass.reclaimPolicy"] == "Retain"
+    assert overrides["storageClass.provisionerName"] == "cluster.local/local-path-provisioner"
+
+
+def test_chart_from_the_repository_of_its_maker_keeps_its_inline_values(plan_of):
+    application = manifest("Application/argocd/disks", {"source": {"repoURL": "https://git.example/maker", "path": "chart/local-path-provisioner"}})
+    objects = [application, *local_path(**{"argocd.argoproj.io/instance": "disks"})]
+    plan = plan_of(home_with(objects, {"disks": ChartValues({"storageClass": {"reclaimPolicy": "Retain"}})}))
+    assert [*installation(plan, "local-path-provisioner").values_of("--values")] == ["k3s:Application/argocd/disks"]
 
 
 def test_each_setting_is_copied_or_named_with_its_reason(plan_of):

@@ -33,6 +33,7 @@ _NOT_REBUILT = (JOURNAL_SECRET, "bootstrap-token-")
 _OWN_LABELS = ("kubernetes.io/", "portkey-migrate.io/", "kustomize.toolkit.fluxcd.io/", "argocd.argoproj.io/", "app.kubernetes.io/instance")
 #: The fields of a Service that its cluster has chosen.
 _CHOSEN = ("clusterIP", "clusterIPs", "healthCheckNodePort", "nodePort")
+_MADE_BY_LONGHORN = "longhorn.io/managed-by"
 
 
 class Contents:
@@ -114,6 +115,8 @@ class Contents:
 
     def _has_owner(self, key: ObjectKey) -> bool:
         """Whether another object makes it again. An operator can also adopt a copied Secret that it cannot make, as one for an external Ceph."""
+        if _MADE_BY_LONGHORN in (self.cluster[key]["metadata"].get("labels") or ()):  # its CSI workloads have no reference to an owner
+            return True
         is_adoptable = key in self._copied and key.kind in ("Secret", "ConfigMap")
         return any(not is_adoptable or owner["kind"].endswith("Secret") for owner in self.cluster[key]["metadata"].get("ownerReferences") or ())
 

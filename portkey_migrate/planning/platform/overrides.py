@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.cluster.names import LOCAL_PATH, is_default_class
 from portkey_migrate.core.model import flatten, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.yaml_writer import decide
 from portkey_migrate.inspection.network.cluster_networks import FIXED_PLACES
 from portkey_migrate.inspection.network.route_addresses import published_addresses
@@ -30,6 +31,7 @@ from portkey_migrate.systems.talos import longhorn_disks
 _ADDRESS = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2})?(?!\.?\d)")
 _PATH_OF_K3S = re.compile(r"/(?:var/lib|etc)/rancher|/run/k3s|k3s\.io/")
 _FOLDER = re.compile(r"(^|\.)(kubeletRootDir|kubeletDir)$")
+_DEFAULTS_OF_LOCAL_PATH = {"reclaimPolicy": "Delete", "volumeBindingMode": "WaitForFirstConsumer"}
 _QUESTIONS = ((re.compile(r"\.existingClaim$"), "this claim is not copied"),)
 
 
@@ -73,9 +75,21 @@ def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, s
     if release.component.name == "local-path-provisioner" and home.source.all("PodVolumeBackup.velero.io"):
         yield "storageClass.defaultVolumeType", "local", "Velero skips hostPath volumes"
     if not release.has_values_of_k3s:
-        yield from ((path, value, "as on K3s") for path, value in release.component.without_release)
-        if release.component.name == "local-path-provisioner" and _is_local_path_default(home):
-            yield "storageClass.defaultClass", True, "as on K3s"
+        yield from ((path, value, "as on K3s") for path, value in _settings_without_values(release, home).items())
+
+
+def _settings_without_values(release: Release, home: Home) -> dict[str, Any]:
+    """What the objects of K3s say where its Helm values are not known. The StorageClass of local-path has its own settings."""
+    settings = dict(release.component.without_release)
+    if release.component.name != "local-path-provisioner":
+        return settings
+    storage_class = home.source.cluster.get(ObjectKey("StorageClass", "", LOCAL_PATH)) or {}
+    if provisioner := storage_class.get("provisioner"):
+        settings["storageClass.provisionerName"] = provisioner
+    for field, default in _DEFAULTS_OF_LOCAL_PATH.items():
+        if storage_class.get(field, default) != default:
+            settings[f"storageClass.{field}"] = storage_class[field]
+    return settings | ({"storageClass.defaultClass": True} if _is_local_path_default(home) else {})
 
 
 def _is_local_path_default(home: Home) -> bool:

@@ -129,7 +129,7 @@ def _usual(component: Product, workloads: Sequence[ObjectKey], home: Home) -> Re
 
 def _with_values_of_kustomize(release: Release, home: Home) -> Release:
     """A release gets the files of values with which Argo CD renders its chart through `helmCharts` of a kustomization."""
-    deployer = home.assignment.deployers.source_of(release.workloads[0]) if release.workloads else None
+    deployer = next(filter(None, map(home.assignment.deployers.source_of, release.workloads)), None)  # an operator adds workloads without one
     if deployer is None or deployer.kind != "Application" or release.folder:
         return release
     folder = _folder_of(chart_source(home.assignment.objects[deployer]))
@@ -168,6 +168,9 @@ def as_on_k3s(component: Product, deployer: ObjectKey, workloads: Sequence[Objec
 
 def _of_application(release: Release, source: Object, home: Home) -> Iterator[Release]:
     if not _has_readable_chart(source, home):
+        is_of_its_maker = posixpath.basename(_folder_of(source)) == release.chart and release.values and not _files_of(source)
+        if is_of_its_maker and release.repository:  # the same chart is published, and the Application has all values
+            yield replace(release, name=value_at(source, "helm.releaseName") or release.name, folder="")
         return
     chart = source.get("chart", "")
     folder = _folder_of(source)

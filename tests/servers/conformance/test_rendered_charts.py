@@ -9,6 +9,7 @@ import yaml
 from tests.e2e.releases import stopped_chart
 from tests.e2e.site.platforms import definitions
 from tests.servers.conformance.test_install_tasks import DOWNLOAD, owner  # noqa: F401 (a fixture)
+from tests.support.manifests import manifest, of_release
 
 # ruff: noqa: F811 (each test names that fixture)
 
@@ -43,6 +44,16 @@ OWN_KINDS = """\
 ---
 {apiVersion: traefik.io/v1alpha1, kind: Middleware, metadata: {name: login}}
 """
+POOLS = yaml.safe_load("""
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: ipaddresspools.metallb.io}
+spec:
+  group: metallb.io
+  scope: Namespaced
+  names: {kind: IPAddressPool, plural: ipaddresspools}
+  versions: [{name: v1beta1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
+""")
 
 
 def publish_and_install(owner, tmp_path, templates, values=None):
@@ -94,6 +105,16 @@ def test_change_by_hand_is_a_known_loss_that_names_only_its_field(owner, tmp_pat
     assert "next migrate advance" in refusal
     assert owner.accept_losses(refusal) == ["task/install-traefik:release-differs"]
     owner.advance(*plan)
+
+
+def test_pool_of_addresses_beside_a_chart_is_no_loss(owner, tmp_path):
+    """Talos gets its own pool."""
+    publish_and_install(owner, tmp_path, "")
+    owner.clusters[0].define((POOLS,))
+    pool = manifest("IPAddressPool.metallb.io/edge/home", **of_release("edge", "door")) | {"apiVersion": "metallb.io/v1beta1"}
+    owner.run("kubectl --context=source apply --filename=-", pool)
+    owner.init()
+    assert "1 release is as on K3s" in owner.advance(DOWNLOAD, installation(owner))
 
 
 def test_kinds_of_a_chart_are_defined_before_it_and_a_plan_without_that_gets_the_lines(owner, tmp_path):

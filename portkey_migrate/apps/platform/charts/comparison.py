@@ -18,6 +18,7 @@ from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, pod_template, short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.objects.writers import BY_HAND, writer_of
+from portkey_migrate.inspection.platform.origins import Origins
 from portkey_migrate.systems import helm
 
 #: They end by themselves, or they come from elsewhere than the release.
@@ -73,6 +74,7 @@ def _only_in_the_release(release: Rendering, assignment: Assignment, context: Co
     """The objects of the release on K3s that nothing else of the plan accounts for."""
     origin = release.installation.origin
     plan = context.plan
+    origins = Origins(assignment, [*plan.tasks.values()])
     known = {*carried_settings(plan.tasks.values()), *release.objects}
     for key in assignment.index.keys if origin is not None else ():
         manifest, place = assignment.objects[key], assignment.places[key]
@@ -81,7 +83,7 @@ def _only_in_the_release(release: Rendering, assignment: Assignment, context: Co
         is_made = key in assignment.index.owners or (key.kind in ("Secret", "ConfigMap") and writer_of(manifest) is not BY_HAND)
         is_planned = key in known or "/".join(filter(None, key)) in plan.not_copied or place.assignment == "left-behind"
         moves_as_app = any(not plan.apps[app].installed for app in place.apps)
-        if not (is_made or is_planned or moves_as_app) and _is_compared(key, manifest, assignment, context):
+        if not (is_made or is_planned or moves_as_app or origins.is_of_the_cluster(key)) and _is_compared(key, manifest, assignment, context):
             yield key
 
 

@@ -18,6 +18,7 @@ NO_LOAD_BALANCER = "node.kubernetes.io/exclude-from-external-load-balancers"
 USUAL_NODE_PORTS = range(30000, 32768)
 
 # Keys of the ConfigMap `cilium-config`, and the Helm value from which the chart fills each.
+SERVES_GATEWAYS = "enable-gateway-api"
 REPLACES_KUBE_PROXY = "kube-proxy-replacement"
 VLAN_BYPASS = "vlan-bpf-bypass"
 DEVICES = "devices"

@@ -26,7 +26,8 @@ from portkey_migrate.inspection.assignment.deployers import INSTANCE
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.assignment.references import secret_made_by
-from portkey_migrate.inspection.network.route_addresses import GATEWAY, TRAEFIK, is_served_by_cilium, readable, route_servers
+from portkey_migrate.inspection.network.plugins import cilium_settings
+from portkey_migrate.inspection.network.route_addresses import GATEWAY, GATEWAY_CLASS, TRAEFIK, is_served_by_cilium, readable, route_servers
 from portkey_migrate.inspection.network.routes import (
     ANY_HOST,
     GATEWAY_ROUTES,
@@ -258,6 +259,9 @@ def _missing(context: Context, host: Host) -> Iterator[tuple[str, str]]:
         return
     if target.get(server) is None:
         yield f"Talos has no {_named(host.served_by)} for {name}", f"create it on Talos, with a controller that serves it, {_LEAVE}"
+    elif _is_ignored_by_talos(context, server):
+        what = f"Cilium serves {_named(host.served_by)} on K3s, and Talos has no Cilium that serves Gateways"
+        yield what, f"give Talos a Cilium with the value `gatewayAPI.enabled: true`, or give that Gateway another `gatewayClassName` there, {_LEAVE}"
     elif host.kind in GATEWAY_ROUTES and (manifest := source.get(route)) is not None:
         on_source, on_target = (
             {(listener.served_by, listener.uses_tls) for listener in servers.listeners(route, manifest, host.name) if listener.port}
@@ -265,6 +269,16 @@ def _missing(context: Context, host: Host) -> Iterator[tuple[str, str]]:
         )
         if (host.served_by, host.uses_tls) in on_source - on_target:
             yield f"{_named(host.served_by)} on Talos has no listener for {host.name} of {name}", "give it the listeners that it has on K3s"
+
+
+def _is_ignored_by_talos(context: Context, server: ObjectKey) -> bool:
+    """Whether a Gateway on Talos has the class of Cilium, which does not serve it there."""
+    on_talos = route_servers(context, "target")
+    gateway = on_talos.get(server) if server.kind == GATEWAY else None
+    its_class = ObjectKey(GATEWAY_CLASS, "", str(value_at(gateway, "spec.gatewayClassName")))
+    if gateway is None or not is_served_by_cilium(its_class, {its_class: on_talos.get(its_class) or {}}):
+        return False
+    return cilium_settings(context, "target").get(cilium.SERVES_GATEWAYS) != "true"
 
 
 def _default_certificate(context: Context, hosts: tuple[Host, ...]) -> Iterator[tuple[str, str]]:

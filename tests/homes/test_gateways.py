@@ -5,6 +5,7 @@ import yaml
 
 from portkey_migrate.planning.platform.cilium import VALUES
 from tests.homes.remedies import copies
+from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, workload
 
 API = "gateway.networking.k8s.io"
@@ -108,3 +109,11 @@ def test_home_without_gateways_and_vpn_gets_the_usual_values(load):
     home = load("three-machines", workload("Deployment/default/notes"))
     home.init()
     assert home.read("talos/cilium.yaml") == VALUES.read_text()
+
+
+def test_existing_talos_without_cilium_would_not_serve_its_gateways(load):
+    home = load("three-machines", "cilium-gateway", talos=fresh_talos())
+    assert "Cilium serves the Gateways home on K3s" in home.init()
+    home.talos.put(*(found for key, found in home.k3s.objects.items() if key.kind.startswith("Gateway")))
+    home.edit(next(home.folder.glob("phases/*platform.yaml")), "- task: copy-platform", "# - task: copy-platform")  # as if it had run
+    assert "Talos has no Cilium that serves Gateways" in home.migrate("preflight", "app", "notes").text

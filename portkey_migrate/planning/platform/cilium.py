@@ -19,7 +19,7 @@ from portkey_migrate.inspection.workloads.known_programs import VPN
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.networks import cilium_settings
 from portkey_migrate.planning.platform.addresses import serves_at_nodes
-from portkey_migrate.systems.cilium import USUAL_NODE_PORTS
+from portkey_migrate.systems.cilium import SERVES_GATEWAYS, USUAL_NODE_PORTS
 from portkey_migrate.traffic.addresses.closed_ports import ports_of_nodes, value_that_opens
 from portkey_migrate.traffic.addresses.pools import addresses_of_machines
 
@@ -96,6 +96,8 @@ def doubts(home: Home) -> Iterator[str]:
         yield f"On Talos, packets that {listed(names)} forwards reach no Service, until Cilium has the value `socketLB.hostNamespaceOnly: true`."
     if gateways(home) and cilium_settings(home.source).get("gateway-api-hostnetwork-enabled") == "true":
         yield "The Gateways listen on the network of the nodes of K3s. On Talos each gets a Service of type LoadBalancer instead."
+    if home.target is not None and on_talos.get(SERVES_GATEWAYS) != "true" and (served := [key.name for key in _served_gateways(home)]):
+        yield f"Cilium serves the Gateways {listed(served)} on K3s. Their apps cannot move until Talos has a Cilium with `gatewayAPI.enabled: true`."
     on_k3s = cilium_settings(home.source)
     lost = [feature for setting, feature in _FEATURES.items() if on_k3s.get(setting) == "true" and on_talos.get(setting) != "true"]
     lost += ["Hubble"] if any(key.name.startswith("hubble-") for key in home.assignment.platform if key not in home.on_talos.cluster) else []
@@ -109,8 +111,11 @@ def doubts(home: Home) -> Iterator[str]:
 
 def gateways(home: Home) -> list[ObjectKey]:
     """The Gateways that Cilium serves on K3s, if the plan installs Cilium."""
-    keys = home.assignment.index.of_kind(GATEWAY) if home.converts_machines else ()
-    return [key for key in keys if is_served_by_cilium(key, home.assignment.objects)]
+    return _served_gateways(home) if home.converts_machines else []
+
+
+def _served_gateways(home: Home) -> list[ObjectKey]:
+    return [key for key in home.assignment.index.of_kind(GATEWAY) if is_served_by_cilium(key, home.assignment.objects)]
 
 
 def published_definitions(home: Home) -> dict[str, str]:

@@ -249,9 +249,9 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
     alone = sorted(name_of(pod) for _, pod in moving if not controller_of(pod))
     values: dict[str, Any] = {"value": len(moving) - len(alone), "threshold": len(moving), "cluster": "both"}
     if alone:
-        namespace, _, name = alone[0].partition("/")
-        side = next(side for side, pod in moving if name_of(pod) == alone[0])
-        remedy = Fix(to_copy=KUBECTL.line(context, side, namespace, "get", f"pod/{name}"))
+        pods = ((side, ObjectMeta(pod)) for side, pod in moving if not controller_of(pod))
+        deletions = [Fix(to_copy=KUBECTL.line(context, side, pod.namespace, "delete", f"pod/{pod.name}")) for side, pod in pods]
+        remedy = [Fix("run each that you need as a Deployment. Then delete these Pods:"), *deletions]
         return block(f"no controller creates these Pods again: {', '.join(alone)}", remedy, **values)
     blocked = [
         (side, pod) for side, pod in moving if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)

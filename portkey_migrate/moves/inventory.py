@@ -47,7 +47,8 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         refuse(app, f"its objects are not known: {error.what}", error.advice)
     _refuse_folders_with_two_fates(app, context.plan)
     assignment = read_assignment(context, app)
-    assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
+    assigned = assignment.apps[app.name]
+    workloads = read_workloads(app, assignment, context)
     hosts = read_hosts(app, assignment, workloads, context)
     tls = {(host.namespace, host.tls_secret) for host in hosts}
     route_namespaces = _other_namespaces(assigned, assignment)

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from portkey_migrate.core.model.findings import NEWEST_EDITION
+from tests.homes.following import follow
 from tests.homes.remedies import blocks, fix_of, pods_of
 
 CHECK = "nothing-else-mounts-the-volume"
@@ -69,6 +70,17 @@ def test_printed_lines_let_all_such_jobs_end_with_k3s(load):
     assert (printed.code, [*home.plan.apps]) == (0, ["notes"])
     assert "No app takes this data" not in printed.text
     assert blocks(home) == set()
+
+
+@pytest.mark.parametrize("app", ["notes", "saver"])
+def test_job_that_saves_all_volumes_gets_the_simplest_remedy_first(load, app):
+    home = load("one-machine", "folder-of-a-volume")
+    pods_of(saver_of(home))["volumes"][0]["hostPath"]["path"] = "/srv"
+    home.init(all_at_once=True)
+    remedy = fix_of(home, "app-is-as-planned", "app", app)
+    assert remedy.startswith("let the CronJobs that mount it end with K3s")
+    assert follow(home, remedy)
+    assert ([*home.plan.apps], blocks(home)) == (["notes"], set())
 
 
 def test_reader_is_a_loss_that_the_plan_can_accept_but_gets_no_copy(home):

@@ -1,8 +1,11 @@
 """What `init` and `preflight` advise has to work in the home that gets the advice."""
 
+import json
 import re
 
+from tests.homes.following import follow
 from tests.homes.machines import agent
+from tests.homes.remedies import blocks, fix_of
 from tests.support.manifests import claim, manifest, website, workload
 
 MACHINES = ("attic", "cellar", "porch")
@@ -43,7 +46,8 @@ def test_first_screen_of_an_evening_names_the_database_that_cannot_move(load):
 
 
 def test_data_on_each_machine_is_sent_to_an_evening(load):
-    assert "add a machine for Talos, or move everything at once" in load("three-machines", *data_on(*MACHINES)).init()
+    screen = load("three-machines", *data_on(*MACHINES)).init()
+    assert "Move everything at once, in one evening: migrate init --replan --strategy all-at-once Or give this data" in screen
 
 
 def test_data_on_each_machine_needs_another_way_with_cloudnative_pg(load):
@@ -79,3 +83,35 @@ def test_pod_of_an_operator_does_not_select_the_node_on_which_it_runs(load):
     home = load("three-machines", SHOP, CLUSTER, pod)
     assert "No order was found" not in home.init()
     assert not home.plan.node_names
+
+
+def test_one_machine_is_not_only_told_to_name_a_context(load):
+    home = load("one-machine", SHOP, *website("shop", "shop"))
+    home.init()
+    assert "Next: migrate init --replan (after a second machine has joined K3s)" in home.migrate("preflight", "app", "shop").text
+
+
+def test_missing_secret_is_not_looked_for_in_an_operator_that_the_home_lacks(load):
+    home = load("three-machines", SHOP, *website("shop", "shop", secrets=["login"]))
+    home.init()
+    assert fix_of(home, "secrets-are-there", "app", "shop").endswith("-n shop create secret generic login --from-literal=KEY=VALUE")
+
+
+def test_flags_that_talos_would_lack_get_the_outline_of_a_patch(load):
+    home = load("three-machines")
+    arguments = ["server", "--kube-apiserver-arg", "oidc-client-id=home", "--kube-apiserver-arg", "oidc-ca-file=/etc/ca.pem"]
+    home.k3s.objects["Node", "", "attic"]["metadata"]["annotations"] = {"k3s.io/node-args": json.dumps(arguments)}
+    home.init()
+    outline = "cluster:\n  apiServer:\n    extraArgs:\n      oidc-client-id: VALUE\n      oidc-ca-file: VALUE\n"
+    assert outline in fix_of(home, "talos-gets-the-options")
+    (home.folder / "talos/oidc.yaml").write_text(outline)
+    home.edit("phases/migration.yaml", "\n    installer:", "\n    patches: [talos/oidc.yaml]\n    installer:")
+    assert "talos-gets-the-options" not in blocks(home)
+
+
+def test_object_of_an_operator_can_be_left_behind_in_one_step(load):
+    server = manifest("Server.example.org/shop/shop", {"instances": 1})
+    home = load("three-machines", "pantry", SHOP, server, workload("Deployment/shop/shop", owner=server))
+    home.init()
+    assert follow(home, fix_of(home, "app-is-as-planned", "app", "shop").partition("\n")[2])
+    assert ([*home.plan.apps], blocks(home)) == (["pantry"], set())

@@ -37,6 +37,10 @@ class FakeCluster(ReadOnlySystem):
         self.hidden: set[str] = set()  # kinds that the role of `migrate` may not list
         self.put(*manifests)
 
+    def refusal_of_fields(self, _ref: Ref, _fields: Any) -> str:
+        """Its kinds have no schema."""
+        return ""
+
     def put(self, *manifests: dict[str, Any]) -> None:
         """A manifest without `apiVersion` has the name of its kind in `kind`."""
         for manifest in manifests:

@@ -102,8 +102,10 @@ class LoadedCluster:
             status = {key: value for key, value in workload["status"].items() if key in _REPLICAS}
             self.put({**workload, "kind": "ReplicaSet", "metadata": {**child, "name": f"{name}-5d9c7"}, "status": status})
             return
+        selector = template["spec"].get("nodeSelector", {})
+        nodes = [node["metadata"]["name"] for node in self.all("Node") if selector.items() <= node["metadata"].get("labels", {}).items()] or nodes
         for number in range(count):
-            node = template["spec"].get("nodeSelector", {}).get("kubernetes.io/hostname", nodes[number % len(nodes)])
+            node = selector.get("kubernetes.io/hostname", nodes[number % len(nodes)])
             self.put(_running_pod({**child, "name": f"{name}-{number}"}, {"nodeName": node, **template["spec"]}, f"10.42.0.{len(self.objects)}"))
 
 

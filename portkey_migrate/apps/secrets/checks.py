@@ -78,10 +78,17 @@ def secrets_are_there(context: Context) -> CheckResult:
     missing = [name for name in inventory.secrets if not context.exists(Ref("source", "Secret", *name.split("/")))]
     values = {"value": len(inventory.secrets) - len(missing), "threshold": len(inventory.secrets), "cluster": "source"}
     if missing:
-        namespaces = sorted({name.partition("/")[0] for name in missing})
-        looks = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "externalsecret")) for namespace in namespaces]
-        return block(f"missing on the source: {', '.join(missing)}", looks, **values)
+        return block(f"missing on the source: {', '.join(missing)}", [_way_to_get(context, name) for name in missing], **values)
     return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)
+
+
+def _way_to_get(context: Context, name: str) -> Fix:
+    secret = ObjectKey("Secret", *name.split("/"))
+    if makers := writers.external_secrets_of(secret, context, "source"):
+        describe = KUBECTL.line(context, "source", secret.namespace, "describe", f"externalsecret/{makers[0]['metadata']['name']}")
+        return Fix("see why External Secrets does not write it", describe)
+    create = KUBECTL.line(context, "source", secret.namespace, "create", "secret", "generic", secret.name, "--from-literal=KEY=VALUE")
+    return Fix("a new Pod would not start on K3s either. Create it with the keys that the app needs", create)
 
 
 @check(scenario="secret-differs", needs_target=False, sources="facts/certificates-and-secrets#equal-secrets", settled_by=("time",))

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from portkey_migrate.apps.workloads.unknown_operators import require_stop
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.cluster.workloads import (
@@ -91,12 +92,12 @@ def claims_of(workload: Workload) -> list[str]:
     return [claim for pod in claims_of_pods(workload.kind, workload.object, int(value_at(workload.object, REPLICAS) or 0)) for claim in pod]
 
 
-def read_workloads(app: App, assignment: Assignment) -> list[Workload]:
+def read_workloads(app: App, assignment: Assignment, context: Context | None = None) -> list[Workload]:
     """The workloads in start order. Refuses an app with one that `migrate` cannot stop."""
     assigned = assignment.apps[app.name]
     for problem in assigned.problems:
         refuse(app, problem.what, problem.fix)
-    keys = [part for key in assigned.workloads for part in _to_stop(app, key, assignment)]
+    keys = [part for key in assigned.workloads for part in _to_stop(app, key, assignment, context)]
     _refuse_operators_outside(app, assigned, assignment)
     if unused := sorted(app.stop.keys() - {key.kind for key in keys if key.kind not in WORKLOADS}):
         refuse(app, f"the plan says how {unused[0]} is stopped, but the app has no such workload", "correct `stop` or `select` in phases/apps.yaml")
@@ -115,27 +116,19 @@ def _workload(app: App, key: ObjectKey, assignment: Assignment) -> Workload:
     )
 
 
-def _to_stop(app: App, key: ObjectKey, assignment: Assignment) -> list[ObjectKey]:
+def _to_stop(app: App, key: ObjectKey, assignment: Assignment, context: Context | None) -> list[ObjectKey]:
     """A workload, after what its operator has created but does not stop."""
-    if key.kind in OPERATOR_STOPS or (key.kind in app.stop and key.kind not in WORKLOADS):
+    if key.kind in OPERATOR_STOPS:
         return [key]
     if key.kind not in WORKLOADS:
-        if "." in key.kind:
-            what = f"{key.kind} {key.namespace}/{key.name} is run by an operator that `migrate` cannot stop and start"
-            field = _number_of_pods(assignment.objects[key])
-            stop = Fix("say in phases/apps.yaml how it is stopped, such as", f"stop: {{{key.kind}: {{{field}: 0}}}}")
-            refuse(app, what, [stop, Fix("or move it yourself, and add", f"leave-behind: [{key}]")])
+        if "." in key.kind or key.kind in app.stop:
+            require_stop(app, key, assignment.objects[key], context)
+            return [key]
         fix = Fix("run it as a Deployment, or if the app does not need it", f"phases/apps.yaml: leave-behind: [{key}]")
         refuse(app, f"{key.kind} {key.namespace}/{key.name} belongs to no Deployment, StatefulSet, DaemonSet or CronJob", fix)
     if workload_kind(key.kind).template or workload_kind(key.kind).creates:
         return [key]
     return [*(child for child in assignment.index.children.get(key, ()) if child.kind == "StatefulSet"), key]
-
-
-def _number_of_pods(manifest: Mapping[str, Any]) -> str:
-    """The field that seems to tell an operator how many Pods to run."""
-    fields = (REPLICAS, "spec.instances", "spec.replicaCount")
-    return next((field for field in fields if isinstance(value_at(manifest, field), int)), REPLICAS)
 
 
 def _refuse_operators_outside(app: App, assigned: AssignedApp, assignment: Assignment) -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import chain
 
 from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim, shown
 from portkey_migrate.core.hints import Fix
 
-AFTERWARDS = Command("migrate init --replan", "after that; it keeps your answers")
+AFTERWARDS = Command("migrate init --replan", "after those changes; keeps your answers")
 _MOST_LINES = 10
 _WIDTH = 80
 _INDENT = "  "
@@ -17,7 +18,7 @@ _Obstacles = Sequence[tuple[str, Sequence[Fix]]]
 
 def sentence(cause: str, fixes: Sequence[Fix]) -> str:
     """The cause with the first advice."""
-    return f"{cause}. {_as_sentence(fixes[0].text)}"
+    return f"{cause}. {_as_sentence(str(fixes[0]))}"
 
 
 def document(obstacles: _Obstacles) -> list[dict[str, str]]:
@@ -32,8 +33,8 @@ def all_blocks(obstacles: _Obstacles) -> list[Block]:
 
 
 def blocks(cause: str, fixes: Sequence[Fix]) -> list[Block]:
-    """Each fix is either prose or a line to paste. The longest prose loses its last line first."""
-    parts = [Line(f"{cause}.", prefix="! "), *map(_part, fixes)]
+    """The longest prose loses its last line first."""
+    parts = [Line(f"{cause}.", prefix="! "), *chain.from_iterable(map(_parts, fixes))]
     while sum(map(_height, parts)) > _MOST_LINES:
         longest = max(parts, key=_height)
         if isinstance(longest, Verbatim) or _height(longest) == 1:
@@ -43,8 +44,11 @@ def blocks(cause: str, fixes: Sequence[Fix]) -> list[Block]:
     return _with_whole_commands(parts)
 
 
-def _part(fix: Fix) -> Line | Verbatim:
-    return Line(_as_sentence(fix.text), prefix=_INDENT) if fix.text else Verbatim((_INDENT + fix.to_copy,))
+def _parts(fix: Fix) -> Iterator[Line | Verbatim]:
+    if fix.text:
+        yield Line(_as_sentence(f"{fix.text}:" if fix.to_copy else fix.text), prefix=_INDENT)
+    if fix.to_copy:
+        yield Verbatim((_INDENT + fix.to_copy,))
 
 
 def _as_sentence(advice: str) -> str:

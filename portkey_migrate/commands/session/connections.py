@@ -18,6 +18,7 @@ from portkey_migrate.core.errors import NoKubeconfig, NoTarget, Unreachable, Wro
 from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Change, Plan
 from portkey_migrate.core.model.talos_settings import taken_over_address
+from portkey_migrate.core.model.tasks import TALOS_RUNS
 from portkey_migrate.core.ports import Ports, System
 from portkey_migrate.data.cloudnative_pg.system import PostgresClusters
 from portkey_migrate.data.copy.copies import Copies
@@ -312,6 +313,13 @@ class Connections:
     def _refuse_target(self) -> NoReturn:
         if task := talos_steps.task_of(self.plan):
             raise NoTarget("the target does not exist yet", why=f"task {task} creates it", hint="migrate advance")
+        if TALOS_RUNS in self.plan.tasks:
+            hints = [
+                Hint("migrate init --replan", "after a second machine has joined K3s"),
+                Hint("migrate init --replan --strategy all-at-once", "converts the only one in an evening"),
+                Hint("migrate init --replan --target-context NAME", "if Talos runs already"),
+            ]
+            raise NoTarget("the target does not exist yet", why="K3s has only one machine, and this plan needs a second one", hint=hints)
         raise NoTarget("no context is set for the target", why="name it when Talos runs", hint="migrate preflight --target-context NAME")
 
 

@@ -354,7 +354,8 @@ def kubectl_fits(kubectl: str, servers: Mapping[str, str]) -> CheckResult:
     if not own:
         return block(_without_version("kubectl", kubectl), fix)
     if not fitting:
-        return warn(f"no version of kubectl is supported with {needed}")
+        advice = Fix("upgrade K3s first, or take the version between them. `migrate` uses only basic commands of it", fix.to_copy)
+        return warn(f"no version of kubectl is supported with {needed}", advice if own[1] != middle else "")
     if own[1] not in fitting:
         return warn(f"it is {kubectl}, more than one minor version away from {needed}", fix)
     return ok(f"{kubectl} works with {needed}")

@@ -14,7 +14,8 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.hints import Fix, Fixes, file_lines
+from portkey_migrate.core.hints import Fix, Fixes
+from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_QUESTION, CheckResult, block, ok, warn
 from portkey_migrate.core.sizes import MIB, mebibytes
@@ -115,7 +116,8 @@ def _folders_named_after_pod(context: Context, container: Container) -> Iterator
         if not (rules.is_scratch(folder, container.mount_of(folder)) or _is_left_behind(context, parent)):
             what = f"{container.namespace}/{container.workload}:{folder} is named after its Pod, and the next Pod has another name"
             keep = f"to keep that name, set `hostname: {container.pod_name}` in the template of its Pods."
-            fix: Fixes = [keep, "Or, if the app does not need the folder, add to phases/migration.yaml:", *_entries([parent])]
+            lines = lines_to_leave(context.plan, {"pod-files": [parent.entry]})
+            fix: Fixes = [keep, "Or, if the app does not need the folder, add to phases/migration.yaml:", *lines]
             yield block(what, fix, cluster=container.side)
 
 
@@ -193,14 +195,8 @@ def _fix(context: Context, findings: Sequence[Finding]) -> list[str | Fix]:
         "save it first, while nobody uses the app. Each change of the workload deletes it too:",
         *(Fix(to_copy=command) for finding in findings for command in _save_commands(context, finding)),
         "Then restore it into a persistent volume (docs/reference/pod-files.md). Or, to go on without it, add to phases/migration.yaml:",
-        *_entries(findings),
+        *lines_to_leave(context.plan, {"pod-files": [finding.entry for finding in findings]}),
     ]
-
-
-def _entries(findings: Sequence[Finding]) -> list[Fix]:
-    return file_lines(
-        "leave-behind:", "  pod-files:", *(f"  - {json.dumps(entry)}" for entry in dict.fromkeys(finding.entry for finding in findings))
-    )
 
 
 def _save_commands(context: Context, finding: Finding) -> Iterator[str]:

@@ -6,13 +6,13 @@ is stopped, is a known loss.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import judged, report
-from portkey_migrate.core.hints import FileEdit, Fix, file_lines
+from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import App, AppInventory, Plan, Volume
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.findings import Finding
@@ -127,8 +127,9 @@ class Separation:
             return [FileEdit(f"let both clusters mount the share: remove {own.name} from `volumes` in phases/apps.yaml")]
         if unused := [str(_claim(access)) for access in (own, *others) if not access.users]:
             return [FileEdit("leave out the claim that nothing mounts", f"phases/apps.yaml: leave-behind: [{', '.join(unused)}]")]
-        fixes = [Fix(way_to_one_copy(own, others, self.members))]
         mounts = [other for other in others if other.key == HOST_PATHS]
+        without_jobs = self._without_jobs([own] if own.key == HOST_PATHS else mounts)
+        fixes = [*without_jobs, Fix(("or " if without_jobs else "") + way_to_one_copy(own, others, self.members))]
         has_only_mounts = own.key == HOST_PATHS and len(mounts) == len(others)
         if not has_only_mounts:
             fixes.append(Fix("or put the files on a file server outside K3s"))
@@ -141,7 +142,6 @@ class Separation:
         elif all(_are_alike(own, other) for other in others):
             fixes.append(FileEdit("or, for a separate copy", f"phases/apps.yaml: volumes: {{{own.name}: copy}}"))
         else:
-            fixes += self._without_jobs(mounts)
             for other in mounts:
                 fixes += (_leave_behind(app, other.name) for app in self._apps_of(_key(other.users[0])))
         return list(dict.fromkeys(fixes))
@@ -152,10 +152,9 @@ class Separation:
         jobs = sorted({mount.users[0] for mount in every})
         if not mounts or any(mount.users[0] not in jobs for mount in mounts):
             return []
-        lines = ["leave-behind:", "  objects:", *(f"    - {_key(job)}" for job in jobs)]
-        lines += ["  host-paths:", *(f"    - {json.dumps(folder)}" for folder in sorted({mount.name for mount in every}))]
-        without = FileEdit("or let such jobs end with K3s, and set up new ones on Talos. Add to phases/migration.yaml:")
-        return [without, *file_lines(*lines), Fix("then", "migrate init --replan")]
+        names = {"objects": [str(_key(job)) for job in jobs], "host-paths": sorted({mount.name for mount in every})}
+        without = FileEdit("let the CronJobs that mount it end with K3s, and set up new ones on Talos. Add to phases/migration.yaml:")
+        return [without, *lines_to_leave(self.plan, names), Fix("then", "migrate init --replan")]
 
 
 def way_to_one_copy(own: Access, others: Sequence[Access], members: Collection[str]) -> str:

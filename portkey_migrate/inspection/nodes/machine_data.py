@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -316,14 +315,6 @@ def single_files(pod_spec: Object) -> list[str]:
 def folders_left_behind(app: App, plan: Plan | None) -> set[str]:
     """The folders of nodes that the plan gives up: for this app, or for all."""
     return {folder.rstrip("/") for folder in (*app.leave_behind, *(plan.leave_behind.get(HOST_PATHS, ()) if plan is not None else ()))}
-
-
-def leave_behind_lines(found: Sequence[Data]) -> list[str]:
-    """The lines of phases/migration.yaml that give up this data."""
-    lines = ["leave-behind:"]
-    for key in sorted({data.key for data in found}):
-        lines += [f"  {key}:", *(f"    - {json.dumps(name)}" for name in sorted({data.name for data in found if data.key == key}))]
-    return lines
 
 
 def only_node(volume: Object) -> str:

@@ -94,13 +94,9 @@ class FolderAccesses:
         return sorted((other for other in others if not _serves(access, other) and not _serves(other, access)), key=lambda other: other.what)
 
     def of_jobs_into_volumes(self) -> list[Access]:
-        """The `hostPath` mounts with which CronJobs reach into the volume of a workload."""
+        """The `hostPath` mounts with which CronJobs reach the volume of a workload, inside it or above it."""
         mounts = (access for owner in self._owners if owner.what.startswith("CronJob ") for access in self._of_owner(owner))
-        return [
-            mount
-            for mount in mounts
-            if mount.key == HOST_PATHS and any(other.key == CLAIMS and other.users and other.contains(mount) for other in self.beside(mount))
-        ]
+        return [mount for mount in mounts if mount.key == HOST_PATHS and any(other.key == CLAIMS and other.users for other in self.beside(mount))]
 
     def is_outside(self, access: Access) -> bool:
         """Whether it is on a share that outlasts K3s."""

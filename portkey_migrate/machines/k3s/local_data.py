@@ -11,15 +11,17 @@ from typing import Any
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.errors import Blocked, NotServed
-from portkey_migrate.core.hints import Fix, Fixes, file_lines
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.hints import Fix, Fixes
+from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.discovery import list_mounts
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import readable
-from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, leave_behind_lines
+from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.inspection.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, healthy_machines, replicas_of, show_replicas
 from portkey_migrate.machines.longhorn_drain import another_replica
 
@@ -111,6 +113,11 @@ def data_on_machines_is_in_the_plan(context: Context) -> CheckResult:
     return result.changed(message=what, fix=Fix("follow the fix for that app", f"migrate preflight app {app}"))
 
 
+def claims_on_machines(context: Context) -> set[str]:
+    """The claims that the check above judges, as objects of a plan."""
+    return {f"{CLAIM}/{data.name}" for data in _data_on(context, context.plan.k3s_machines) if data.key == CLAIMS}
+
+
 def _expected(context: Context, apps: Iterable[str]) -> tuple[dict[str, Inventory | None], dict[str, str]]:
     """The inventories that apps would move with, and why the others cannot move."""
     inventories: dict[str, Inventory | None] = {}
@@ -151,7 +158,8 @@ def _judge(context: Context, found: Sequence[Data], machines: Collection[str], a
     if lost:
         holders = ", ".join(sorted({machine for data in lost for machine in data.machines if machine in machines}))
         what = "; ".join(sorted({data.what for data in lost}))
-        return block(f"data on {holders} would not reach Talos: {what}", _advice(context, lost), **values)
+        result = block(f"data on {holders} would not reach Talos: {what}", _advice(context, lost), **values)
+        return result.caused_by("unassigned") if any(data.key == CLAIMS for data in lost) else result
     names = ", ".join(sorted(machines)) or "the machines"
     if not uncopied:
         return ok(f"no data was found that is only on {names}", **values)
@@ -188,7 +196,8 @@ def _advice(context: Context, lost: Sequence[Data]) -> list[str | Fix]:
         advice += [Fix(to_copy="migrate inventory")]
     if others := [data for data in lost if all(data.name != mount.name for mount in of_apps)]:
         advice += [f"move {'the rest' if apps else 'it'} to another computer, or into an app with `method: copy`."]
-        advice += ["To give it up, add to phases/migration.yaml:", *file_lines(*leave_behind_lines(others))]
+        names = grouped(sorted((data.key, data.name) for data in others))
+        advice += ["To give it up, add to phases/migration.yaml:", *lines_to_leave(context.plan, names)]
     return advice
 
 

@@ -8,8 +8,9 @@ from typing import NamedTuple
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import is_relay
-from portkey_migrate.core.hints import Fix, file_lines
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.leaving_behind import lines_to_leave
+from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
 from portkey_migrate.core.text import listed
@@ -50,7 +51,8 @@ def k3s_serves_nothing(context: Context) -> CheckResult:
     if ending := [path for path in served if path not in replaceable or path.name not in on_talos]:
         doubt = f". Talos does not list {unread}" if (unread := _unread(talos)) else ""
         names = _names(ending)
-        return block(f"K3s still serves {listed(names, _SHOWN)}{doubt}", _advice(ending), value=len(names), threshold=0, cluster="source")
+        what = f"K3s still serves {listed(names, _SHOWN)}{doubt}"
+        return block(what, _advice(context.plan, ending), value=len(names), threshold=0, cluster="source")
     if served:
         statement = {FOR_THE_QUESTION: f"Both clusters serve {listed(_names(served), _SHOWN)}. Each of these names has to point to Talos afterwards."}
         return ok("all apps have moved, and Talos serves the remaining routes too", value=0, threshold=0, cluster="source", **statement)
@@ -86,8 +88,8 @@ def _names(paths: Sequence[ServedPath]) -> list[str]:
     return sorted({path.name for path in paths})
 
 
-def _advice(ending: Sequence[ServedPath]) -> list[str | Fix]:
+def _advice(plan: Plan, ending: Sequence[ServedPath]) -> list[str | Fix]:
     return [
         "add each app to phases/apps.yaml. For a part of the platform, create its route on Talos. To give them up, add to phases/migration.yaml:",
-        *file_lines("leave-behind:", "  objects:", *(f"  - {route}" for route in sorted({path.route for path in ending}))),
+        *lines_to_leave(plan, {"objects": sorted({path.route for path in ending})}),
     ]

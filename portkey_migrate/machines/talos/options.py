@@ -9,13 +9,14 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import accepts, report
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.hints import Fix, Fixes
+from portkey_migrate.core.hints import FileEdit, Fix, Fixes
 from portkey_migrate.core.model import Node, Plan
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, ok, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.nodes.k3s_servers import own_taints
 from portkey_migrate.inspection.nodes.on_talos import kept_taints
+from portkey_migrate.inspection.nodes.talos_nodes import patch_lines
 from portkey_migrate.machines.talos.discovery import CONTROL_PLANE
 from portkey_migrate.systems.talos import flags
 from portkey_migrate.systems.talos.documents import documents_of
@@ -56,11 +57,16 @@ def _lost_flags(context: Context, machines: Sequence[Node], on_k3s: _Nodes) -> I
         missing = [flag for flag in needed if not flags.is_set(flag, documents)]
         can_be_written |= not machine.config and any(flag in missing for flag in flags.carried(needed))
         lost += missing
-    fix = [Fix("set what you need in a patch (docs/reference/machines.md#flags-of-k3s)")]
-    if can_be_written:
-        fix.append(Fix("if nothing has moved yet, this writes the safe ones", "migrate init --replan"))
+    replan = [Fix("if nothing has moved yet, this writes the safe ones", "migrate init --replan")] if can_be_written else []
     for option, of_option in grouped((flag.program.option, flag) for flag in lost).items():
-        yield _report(context, option, f"Talos does not get {described(of_option)}", fix)
+        yield _report(context, option, f"Talos does not get {described(of_option)}", [*replan, *_patch_for(of_option)])
+
+
+def _patch_for(lost: Sequence[Flag]) -> Iterator[Fix]:
+    for document in flags.outline(lost):
+        yield FileEdit("put those that you need, with their values of K3s, into a file of `target.machines.patches` in phases/migration.yaml:")
+        yield from patch_lines(document)
+    yield Fix("A flag that names a file needs that file too: docs/reference/machines.md#flags-of-k3s")
 
 
 def _lost_taints(context: Context, machines: Sequence[Node], on_k3s: _Nodes) -> Iterator[CheckResult]:

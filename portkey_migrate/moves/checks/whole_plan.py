@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import chain
 
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
@@ -16,6 +16,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
+from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import AppInventory, Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn, worst_of
@@ -36,7 +37,12 @@ _CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES, causes=("unassigned",))
 def everything_is_assigned(context: Context) -> CheckResult:
     """Each object of K3s gets to Talos, or stays for a reason. Talos has the newest keys and settings, and all are healthy."""
-    result = _unassigned(context)
+    return judge_assignment(context)
+
+
+def judge_assignment(context: Context, judged_elsewhere: Collection[str] = ()) -> CheckResult:
+    """The result of `everything-is-assigned`, without the objects that another check on the same screen names."""
+    result = _unassigned(context, judged_elsewhere)
     if not result.passes:
         return result
     if not context.can_ask_talos:
@@ -49,16 +55,18 @@ def everything_is_assigned(context: Context) -> CheckResult:
     return waiting or worst_of([found for found in results if found.verdict != "ok"], result)
 
 
-def _unassigned(context: Context) -> CheckResult:
+def _unassigned(context: Context, judged_elsewhere: Collection[str]) -> CheckResult:
     try:
-        unassigned = context.migration.unassigned()
+        found = context.migration.unassigned()
     except Blocked as error:
         return unknown(error.what, error.advice, cluster="source")
-    if unassigned:
+    if unassigned := [name for name in found if name not in judged_elsewhere]:
         advice = Fix("add each to an app in phases/apps.yaml. To give them up, add to phases/migration.yaml:")
-        fix = [*_entries_for_routes(context, unassigned), advice, *file_lines("leave-behind:", "  objects:", *(f"  - {name}" for name in unassigned))]
+        fix = [*_entries_for_routes(context, unassigned), advice, *lines_to_leave(context.plan, {"objects": unassigned})]
         what = f"these would end with K3s, because they move with no app: {listed(unassigned, _SHOWN)}"
         return block(what, fix, value=len(unassigned), threshold=0, cluster="source")
+    if found:
+        return skip(f"{data_on_machines_is_in_the_plan.id} names the claims of no app", cluster="source")
     return ok("each workload, claim and route of K3s is accounted for", value=0, threshold=0, cluster="source")
 
 

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 from enum import Enum, auto
 from typing import NamedTuple
 
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.text import listed
 
-AT_ONCE = "move everything at once (`migrate init --replan --strategy all-at-once`)"
-REPLAN = "let `migrate init --replan` write another order"
+REPLAN = Fix("if the cluster or the order has changed since `migrate init`, plan again", "migrate init --replan")
+AT_ONCE = Fix("move everything at once, in one evening", "migrate init --replan --strategy all-at-once")
 TOO_SMALL = "the memory of {} is too small for a control plane of Talos"
 
 
@@ -33,7 +35,7 @@ class Change(NamedTuple):
 class ObstacleError(Exception):
     """Why a plan cannot go on, and what its owner can do. Obstacles with the same `cause` are named once."""
 
-    def __init__(self, what: str, *ways_out: str, cause: str = "", change: Change | None = None, lacks_pods: bool = False) -> None:
+    def __init__(self, what: str, *ways_out: str | Fix, cause: str = "", change: Change | None = None, lacks_pods: bool = False) -> None:
         super().__init__(what)
         self.what = what
         self.cause = cause or what
@@ -41,9 +43,13 @@ class ObstacleError(Exception):
         self.lacks_pods = lacks_pods  # on Talos
         self._ways_out = ways_out
 
-    def ways_out(self, without: Collection[str] = ()) -> str:
-        *ways, last = [way for way in self._ways_out if way not in without] or ["add a machine"]
-        return ", ".join([*ways, f"or {last}"]) if ways else last
+    def ways_out(self, without: Collection[Fix] = ()) -> list[Fix]:
+        """The commands first, because the other ways need hardware or a change of an app."""
+        commands = [way for way in (REPLAN, AT_ONCE) if way in self._ways_out and way not in without]
+        others = [way for way in self._ways_out if isinstance(way, str)] or ([] if commands else ["add a machine"])
+        sentence = [Fix(", or ".join(filter(None, (", ".join(others[:-1]), *others[-1:]))))] if others else []
+        first, *rest = [*commands, *sentence]
+        return [first, *(replace(way, text=f"or {way.text}") for way in rest)]
 
 
 def taints_as_text(taints: Iterable[Mapping[str, str]]) -> str:

@@ -12,11 +12,11 @@ from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Task
-from portkey_migrate.core.model.results import ACCEPTED, merged, skip, warn
+from portkey_migrate.core.model.results import ACCEPTED, CheckResult, merged, skip, warn
 from portkey_migrate.journal.rows import CheckRecord
-from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
+from portkey_migrate.machines.k3s.local_data import claims_on_machines, data_on_machines_is_in_the_plan
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.checks.whole_plan import ends_k3s, everything_is_assigned, plan_can_finish
+from portkey_migrate.moves.checks.whole_plan import ends_k3s, everything_is_assigned, judge_assignment, plan_can_finish
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.order.proof import prove
 from portkey_migrate.moves.readiness.look_ahead import ASK_DOCTOR, LookAhead, waits_for_apps
@@ -74,7 +74,14 @@ def _checks_of_k3s(context: Context, *, is_whole: bool) -> list[CheckDefinition]
     if context.has_target:
         return [*order, *assigned]
     data = [replace(data_on_machines_is_in_the_plan, blocks=converts_all or plan.moves_at_once)] if plan.nodes else []
+    if data:
+        assigned = [replace(check, run=_assigned_beside_the_data) for check in assigned]
     return [clusters_are_different, *order, *data, *assigned]
+
+
+def _assigned_beside_the_data(context: Context) -> CheckResult:
+    """Each object of K3s gets to Talos, or stays for a reason. Another check names the claims with data on the machines."""
+    return judge_assignment(context, claims_on_machines(context))
 
 
 def _repeated_tasks(subjects: Subjects) -> list[Task]:

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.text import listed
 from portkey_migrate.moves.order.max_pods import most_on_k3s
 from portkey_migrate.moves.order.obstacles import AT_ONCE, REPLAN, Change, Remedy
@@ -65,7 +64,7 @@ def obstacles_of(order: Order, kubectl: str) -> Iterator[Obstacle]:
         first = stops[0].error
         ways_out = first.ways_out(without=[REPLAN] if order.fits_an_evening else [REPLAN, AT_ONCE])
         place = listed([stop.subject for stop in stops], 2)
-        yield Obstacle(f"{_NO_ORDER}. The plan stops at {place}: {first.what}", [Fix(f"you can {ways_out}")])
+        yield Obstacle(f"{_NO_ORDER}. The plan stops at {place}: {first.what}", ways_out)
 
 
 def about_groups(order: Order) -> Iterator[str]:

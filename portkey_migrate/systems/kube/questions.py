@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from portkey_migrate.core.cluster.own_pods import OF_A_DRY_RUN, Resources, with_demanded_resources
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Ref, value_at
+from portkey_migrate.core.model.changes import unflatten
 from portkey_migrate.core.ports import Authorization
 from portkey_migrate.systems.kube import kubectl_commands
 from portkey_migrate.systems.kube.catalog import Kind, silent_service, url
@@ -103,6 +104,16 @@ class KubeQuestions(Reader):
         except Unreachable as error:
             return error.why
         return ""
+
+    def refusal_of_fields(self, ref: Ref, fields: Fields) -> str:
+        """Why an object would not have these values after a patch, by a dry run. It is "" also if the server does not judge them."""
+        path = self.kind(ref.kind).path(ref.namespace, ref.name)
+        try:
+            reply = self.read_request("PATCH", path, str(ref), query={"dryRun": "All"}, body=unflatten(fields))
+        except Unreachable as error:
+            return error.why if error.status in (HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_ENTITY) else ""
+        dropped = [field for field, value in fields.items() if reply.ok and value_at(reply.json, field) != value]
+        return f"the API server ignores {', '.join(dropped)}" if dropped else ""
 
     def can_i(
         self, *, verb: str, kind: str, namespace: str = "", subresource: str = "", name: str = "", rules: Sequence[Mapping[str, Any]] = ()

@@ -123,6 +123,11 @@ def gates(flags: Sequence[Flag]) -> list[Document]:
     return merged([_part(Flag(API_SERVER, name, ",".join(of_flag))) for name, of_flag in values.items()])
 
 
+def outline(flags: Sequence[Flag]) -> list[Document]:
+    """A patch with the places of these flags. It lacks their values, which can be secrets."""
+    return merged([_part(flag._replace(value="VALUE")) for flag in flags if flag.program.place])
+
+
 def _part(flag: Flag) -> Document:
     if flag.name == _SYSCTLS:  # a later patch adds to the list, and a flag would override it
         return {"machine": {"kubelet": {"extraConfig": {"allowedUnsafeSysctls": flag.value.split(",")}}}}

@@ -101,7 +101,7 @@ def test_no_app_is_down_if_two_machines_have_its_label(tmp_path):
 
 def test_app_that_needs_the_machine_with_its_data_is_offered_the_ways_out(tmp_path):
     planned = Planned(tmp_path, *THREE, App("blog"), App("films", data_on="strong", needs_gpu=True))
-    assert "films needs the labels or devices of strong, where its own data keeps K3s. You can " in planned.obstacles
+    assert "films needs the labels or devices of strong, where its own data keeps K3s. Move everything at once" in planned.obstacles
     assert f"{GPU}=true" in planned.proof().fix
     assert planned.proof().verdict == "block"
 

@@ -14,7 +14,7 @@ from portkey_migrate.systems.kube.listings import METADATA
 from portkey_migrate.systems.local.real import RealClock, RealTransport
 from tests.homes.conftest import load  # noqa: F401 - a fixture
 from tests.homes.machines import DENIED, MACHINES
-from tests.homes.remedies import build_images_for
+from tests.homes.remedies import build_images_for, fix_of
 from tests.lab.contract.client import HANG
 from tests.servers.conformance.cluster import Cluster
 from tests.support.manifests import manifest, workload
@@ -125,3 +125,22 @@ def test_lists_of_a_loaded_cluster_have_no_field_that_a_real_server_omits(load, 
                 real_item = real[item["metadata"].get("namespace"), item["metadata"]["name"]]
                 assert paths_in(item) - paths_in(real_item) == set(), kind
                 assert item.get("kind") == real_item.get("kind")
+
+
+@pytest.mark.parametrize(("field", "proposed"), [("instances", "stop: {Server.example.org: {spec.instances: 0}}"), ("label", "no number of Pods")])
+def test_stop_of_an_operator_is_tried_against_its_schema(load, serve, field, proposed):  # noqa: F811 - the fixture
+    server = manifest("Server.example.org/shop/shop", {})
+    home = load("three-machines", manifest("Namespace//shop"), server)
+    home.k3s = serve(home.k3s)
+    uid = home.k3s.call("GET", "/apis/example.org/v1/namespaces/shop/servers/shop", {}, {}, {}).json["metadata"]["uid"]
+    deployment = workload("Deployment/shop/shop", owner=server, spec={"selector": {"matchLabels": {"app": "shop"}}})
+    deployment["metadata"]["ownerReferences"][0]["uid"] = uid
+    assert home.k3s.call("POST", "/apis/apps/v1/namespaces/shop/deployments", {}, deployment, {}).ok
+    schema = {"type": "object", "properties": {"spec": {"type": "object", "properties": {field: {"type": "integer"}}}}}
+    versions = [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}]
+    definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/servers.example.org"
+    assert home.k3s.call("PATCH", definition, {}, {"spec": {"versions": versions}}, {}).ok
+    home.init()
+    assert proposed in fix_of(home, "app-is-as-planned", "app", "shop")
+    home.edit("phases/apps.yaml", "    method:", "    stop: {Server.example.org: {spec.replicas: 0}}\n    method:")
+    assert "the API server ignores spec.replicas" in home.migrate("preflight", "app", "shop").text

@@ -18,6 +18,7 @@ from portkey_migrate.core.cluster.workloads import BUILT_IN, pod_spec
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, Fixes, file_lines
+from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, is_prerelease
@@ -79,7 +80,7 @@ def _gated_kinds(fates: Fates, context: Context) -> Iterator[CheckResult]:
     for version, of_version in grouped((fates.assignment.objects[key]["apiVersion"], key) for key in built_in).items():
         if keys := [key for key in of_version if is_behind_a_gate(key.kind, version, context)]:
             kind = keys[0].kind
-            given_up = file_lines("leave-behind:", "  objects:", *(f"  - {key.as_in_plans}" for key in keys))
+            given_up = lines_to_leave(context.plan, {"objects": [key.as_in_plans for key in keys]})
             fix = [*how_to_open_gate(kind, version), FileEdit("or add to phases/migration.yaml:"), *given_up]
             yield block(f"the platform has a {kind}, and Talos serves {version} only behind a feature gate", fix)
 

@@ -276,15 +276,6 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
         yield f"Apps that select {old} by name run on {new[0]} afterwards (`node-names`), because {old} can get Talos only after they have moved."
     if soaks := home.order.soaks_with_two_control_planes:
         yield f"The apps need room on a second machine, so {TWO_CONTROL_PLANES.format(duration(soaks * SOAK))}."
-    if lost := sorted({data.what for data in home.data_without_app}):
-        yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {', '.join(lost)}."
-    unaccounted, named = home.assignment.unaccounted(), {data.name for data in home.data_without_app}
-    if claims := sorted({f"{key.namespace}/{key.name}" for key in unaccounted if key.kind == CLAIM} - named):
-        yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {', '.join(claims)}."
-    if pods := [key.as_in_plans for key in unaccounted if key.kind == "Pod"]:
-        yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {', '.join(pods)}."
-    if routes := [key.as_in_plans for key in unaccounted if key.kind not in (CLAIM, "Pod")]:
-        yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {', '.join(routes)}."
     copied = {*copied, *secrets_to_seed(home.assignment.index, home.generated_secrets)}
     others = (key for key in home.assignment.keys("unassigned") if key not in home.assignment.index.owners and key.kind != "PersistentVolume")
     if names := [key.as_in_plans for key in others if not home.assignment.is_essential(key) and key not in copied]:
@@ -292,6 +283,20 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     if home.source.unread:
         unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
         yield f"The plan is made without the objects of these kinds, which could not be listed: {', '.join(unread)}."
+
+
+def unaccounted(home: Home) -> Iterator[str]:
+    """What would end with K3s, and blocks that end until the owner decides on it."""
+    if lost := sorted({data.what for data in home.data_without_app}):
+        yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {', '.join(lost)}."
+    keys = home.assignment.unaccounted()
+    named = {data.name for data in home.data_without_app}
+    if claims := sorted({f"{key.namespace}/{key.name}" for key in keys if key.kind == CLAIM} - named):
+        yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {', '.join(claims)}."
+    if pods := [key.as_in_plans for key in keys if key.kind == "Pod"]:
+        yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {', '.join(pods)}."
+    if routes := [key.as_in_plans for key in keys if key.kind not in (CLAIM, "Pod")]:
+        yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {', '.join(routes)}."
 
 
 def _other_networks(home: Home) -> Iterator[str]:

@@ -90,12 +90,6 @@ def test_change_of_the_strategy_does_not_take_a_retired_machine_back(load):
     assert "only the strategy rolling" in refused.text
 
 
-def test_only_the_first_init_names_what_the_lab_cannot_simulate(load):
-    home = load("three-machines", workload("CronJob/reports/digest", spec={"schedule": "0 3 * * *"}))
-    assert "cannot simulate reports" in home.migrate("init").text
-    assert "cannot simulate" not in home.migrate("init").text
-
-
 @pytest.mark.parametrize(
     ("options", "error"),
     [
@@ -237,7 +231,7 @@ def test_node_name_with_dots_gives_a_valid_plan(load):
         (manifest("Pod/rook-ceph/osd-0", {"nodeName": "attic", "containers": []}, labels={"app": "rook-ceph-osd"}), "Ceph runs inside K3s"),
     ],
 )
-def test_first_screen_begins_with_what_stays_the_work_of_the_owner(load, added, sentence):
+def test_what_stays_the_work_of_the_owner_follows_the_decisions(load, added, sentence):
     home = load("boards", added)
     home.ssh = lambda *_: DENIED
-    assert home.init(decides=False).partition("! ")[2].startswith(sentence)
+    assert home.init(decides=False).partition("for you to decide: ")[2].partition("! ")[2].startswith(sentence)

@@ -17,7 +17,7 @@ from portkey_migrate.inspection.assignment.assignment import assign
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.inventory import read_inventory
-from portkey_migrate.planning.home import Home, warnings
+from portkey_migrate.planning.home import Home, unaccounted, warnings
 from portkey_migrate.planning.k3s.contents import Contents
 from tests.support.fake_cluster import FakeCluster
 from tests.support.homes import answer, write
@@ -232,7 +232,7 @@ def test_custom_resource_of_an_application_belongs_to_its_app(tmp_path):
 def test_each_claim_that_does_not_move_is_named_and_left_to_the_operator(name, claims, tmp_path):
     case = Case(name, tmp_path)
     assert [f"{key.namespace}/{key.name}" for key in case.assignment.unaccounted()] == claims
-    for texts in (list(warnings(case.home)), case.plan.doubts):
+    for texts in ([*unaccounted(case.home), *warnings(case.home)], case.plan.doubts):
         assert [sum(claim in text for text in texts) for claim in claims] == [1] * len(claims)
     file = tmp_path / "phases" / "migration.yaml"
     file.write_text(file.read_text().replace("\n# leave-behind:", "\nleave-behind:").replace("\n#   ", "\n  "))

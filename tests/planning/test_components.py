@@ -272,7 +272,7 @@ def test_agent_in_the_application_of_an_app_holds_its_commit_only_if_it_is_left(
 def test_app_that_cannot_be_stopped_is_named():
     search = manifest("Search.example.org/shop/search")
     home = home_with([search, workload("StatefulSet/shop/search", owner=search)])
-    assert "is refused: Search.example.org shop/search is run by an operator" in " ".join(init._warnings(home))
+    assert "is refused: Search.example.org shop/search is run by an operator" in " ".join(init._demands(home))
 
 
 def test_one_run_names_all_commits_and_the_first_phase_waits_for_them(tmp_path):
@@ -280,7 +280,7 @@ def test_one_run_names_all_commits_and_the_first_phase_waits_for_them(tmp_path):
     data = [workload("Deployment/shop/shop"), manifest("ReplicationSource/shop/shop", {"restic": {"repository": "a"}})]
     shop, *objects = application("shop", *data, manifest("ReplicationDestination/shop/shop"), owner=generator)
     home = home_with([generator, manifest("ApplicationSet/argocd/without-apps"), *application("parent", shop), *objects])
-    commits = [warning for warning in init._warnings(home) if warning.startswith("A commit is needed")]
+    commits = [warning for warning in init._demands(home) if warning.startswith("A commit is needed")]
     expected = ("stopped app: root, without-apps", "Application parent", "3 backups: shop/shop", "old backups: shop", "last one of K3s: shop")
     for commit, words in zip(commits, expected, strict=True):
         assert words in commit

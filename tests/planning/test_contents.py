@@ -10,7 +10,7 @@ from typing import Any
 
 from portkey_migrate.planning.files.files import files
 from portkey_migrate.planning.for_the_lab.simulation import simulation
-from portkey_migrate.planning.home import Home, changes, summary, warnings
+from portkey_migrate.planning.home import Home, changes, summary, unaccounted, warnings
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.k3s.products import Products, component_of
 from tests.support.homes import home
@@ -61,7 +61,7 @@ def test_claims_that_no_workload_uses_are_named() -> None:
     attic = home("attic")
     kept = {kind: [one for one in attic.source.all(kind) if one["metadata"]["namespace"] != "notes"] for kind in ("Deployment", "ReplicaSet")}
     objects = {**attic.source.objects, **kept}
-    found = list(warnings(Home("attic", "UTC", Contents(objects))))
+    found = list(unaccounted(Home("attic", "UTC", Contents(objects))))
     assert any(text.startswith("No app mounts these volume claims") and text.endswith(": notes/notes.") for text in found)
 
 

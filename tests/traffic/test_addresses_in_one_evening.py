@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.workloads.scaling import Scale
-from portkey_migrate.commands.session.init import _warnings
+from portkey_migrate.commands.session.init import _demands
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.findings import NEWEST_EDITION
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
@@ -199,7 +199,7 @@ def test_ingress_of_cilium_blocks_until_its_values_switch_it_on(planned, tmp_pat
 
 def test_plain_plan_for_one_machine_names_the_other_strategy_and_the_external_ip_that_ends():
     home = home_with(*resolver(MACHINE), all_at_once=False)
-    assert "migrate init --strategy all-at-once" in _warnings(home)[-1]
+    assert "migrate init --strategy all-at-once" in _demands(home)[0]
     assert any(f"end with K3s: resolver ({MACHINE})" in text for text in files(home).values())
 
 

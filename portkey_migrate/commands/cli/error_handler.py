@@ -64,16 +64,20 @@ def show(error: MigrateError, arguments: Sequence[str]) -> int:
     if listing and isinstance(error, PlanInvalid) and error.faults:
         error.hint = Hint(f"migrate {listing}", "after you have edited the plan")
     failure = Failure(error, every_fault=bool(listing), tz=UTC if "--utc" in arguments else None, with_logs=sys.stderr.isatty())
-    printing.notice(failure)
+    printing.notice(failure, wide=listing == "lint" or _names_format(arguments, "wide"))
     if wants_json(arguments):
         printing.result(failure, "json")
     return error.exit
 
 
 def wants_json(arguments: Sequence[str]) -> bool:
-    """Whether JSON output was requested, even if the command line could not be parsed."""
+    return _names_format(arguments, "json")
+
+
+def _names_format(arguments: Sequence[str], name: str) -> bool:
+    """Whether this output format was requested, even if the command line could not be parsed."""
     pairs = zip(arguments, [*arguments[1:], ""], strict=True)
-    return any((word in ("-o", "--output") and value == "json") or word in ("-ojson", "--output=json") for word, value in pairs)
+    return any((word in ("-o", "--output") and value == name) or word in (f"-o{name}", f"--output={name}") for word, value in pairs)
 
 
 def _option_value(arguments: Sequence[str], option: str) -> str | None:

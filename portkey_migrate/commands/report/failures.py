@@ -11,6 +11,7 @@ from datetime import UTC, datetime, tzinfo
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import fixes, formats, words
+from portkey_migrate.commands.report.drawing.first_screen import Detail, fitted, rest_line
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status import serving
@@ -121,15 +122,25 @@ class Failure(NamedTuple):
         return document(self.error)
 
     def blocks(self, *, wide: bool) -> list[Block]:
+        """With `every_fault`, those that fit on one screen, or all if the page is wide."""
+        faults = self.error.faults if isinstance(self.error, PlanInvalid) else ()
+        if wide or not self.every_fault:
+            shown = faults if wide else faults[:MOST_FAULTS]
+            return self._page(shown, [Line(f"and {len(faults) - len(shown)} more")] if len(faults) > len(shown) else [])
+
+        def draw(details: Sequence[Detail]) -> list[Block]:
+            shown = [fault for fault, detail in zip(faults, details, strict=True) if detail is not Detail.HIDDEN]
+            return self._page(shown, rest_line(details, "migrate preflight -o wide"))
+
+        return fitted(draw, len(faults), 0)
+
+    def _page(self, faults: Sequence[str], rest: Sequence[Block]) -> list[Block]:
         error = self.error
         what, why, safe = _texts(error, self.tz)
         if _what_failed(error) and (result := _cause(error).result) is not None:
             why = result.message  # without the id of the row, which the first sentence has put into words
         out: list[Block] = [Line(what, indent=4, prefix=f"✖ {error.code} ")]
-        faults = error.faults if isinstance(error, PlanInvalid) else ()
-        shown = faults if self.every_fault else faults[:MOST_FAULTS]
-        out += [Line(str(fault), indent=4) for fault in shown]
-        out += [Line(f"and {len(faults) - len(shown)} more")] if len(faults) > len(shown) else []
+        out += [*(Line(str(fault), indent=4) for fault in faults), *rest]
         fix_lines = _fixes(error)
         texts = list(map(str, fix_lines))
         redundant = faults or _lock_holder(error) or why in (*texts, "\n".join(texts))  # other lines contain the reason already

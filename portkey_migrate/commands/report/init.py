@@ -3,15 +3,33 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import chain
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report import obstacles
+from portkey_migrate.commands.report.drawing.first_screen import Detail, brief, fitted, rest_line
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE
 from portkey_migrate.core import soaks
 from portkey_migrate.core.text import count, listed
 
 _REPLAN = Command("migrate init --replan", "updates the plan, and keeps your edits")
+
+
+class _Topic(NamedTuple):
+    """A warning in one sentence, and with all its lines."""
+
+    sentence: str
+    in_full: Sequence[Block]
+
+    def blocks(self, detail: Detail) -> Sequence[Block]:
+        if detail is Detail.BRIEF:
+            return [Line(brief(self.sentence), prefix="! ")]
+        return self.in_full if detail is Detail.FULL else ()
+
+
+def _warning(sentence: str) -> _Topic:
+    return _Topic(sentence, [Line(sentence, prefix="! ")])
 
 
 class InitPage(NamedTuple):
@@ -27,23 +45,35 @@ class InitPage(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         values = self.result._asdict()
-        values["warnings"] = [*(obstacles.sentence(*obstacle) for obstacle in self.result.obstacles), *self.result.warnings]
+        of_the_order = [obstacles.sentence(*obstacle) for obstacle in self.result.obstacles]
+        values["warnings"] = [*of_the_order, *values.pop("demands"), *self.result.warnings]
         values["obstacles"] = obstacles.document(self.result.obstacles)
         return {"kind": "Init", "durationSeconds": values.pop("seconds"), **values}
 
     def blocks(self, *, wide: bool) -> list[Block]:
+        """What the owner has to decide or do comes first."""
         result = self.result
-        out: list[Block] = [Line(f"{result.read}."), Line()]
-        warnings = [*result.warnings]
-        if result.not_simulated and result.changes is None:  # first run only: a later one would also list the apps that have moved
-            warnings.append(f"`migrate rehearse` cannot simulate {', '.join(result.not_simulated)}.")
-        if warnings:
-            out += [*(Line(warning, prefix="! ") for warning in warnings), Line()]
-        if result.changes is not None:
-            return [*out, *self._changes()]
+        urgent = [_Topic(f"{obstacle.cause}.", [*obstacles.blocks(*obstacle), Line()]) for obstacle in result.obstacles]
+        if unread := access_blocks(result.unread):
+            urgent.append(_Topic(f"{listed(result.unread['machines'])} could not be read.", unread))
+        if result.decisions:
+            urgent.append(_warning(f"The plan leaves {count(len(result.decisions), 'value')} for you to decide: {listed(result.decisions)}."))
+        urgent += map(_warning, result.demands)
+        topics = [*urgent, *map(_warning, result.warnings)]
+        end = self._written() if result.changes is None else self._changes()
+
+        def draw(details: Sequence[Detail]) -> list[Block]:
+            found = [*chain.from_iterable(map(_Topic.blocks, topics, details)), *rest_line(details, "migrate init -o wide")]
+            gap = [Line()] if found and found[-1] != Line() else []
+            return [Line(f"{result.read}."), Line(), *found, *gap, *end]
+
+        return draw([Detail.FULL] * len(topics)) if wide else fitted(draw, len(urgent), len(topics) - len(urgent))
+
+    def _written(self) -> list[Block]:
+        result = self.result
         folders = {path.partition("/")[0]: None for path in result.written}
         written = f"wrote {count(len(result.written), 'file')} to {listed([f'{one}/' for one in folders])}. Read and change them."
-        out.append(Line(written, prefix="✔ "))
+        out: list[Block] = [Line(written, prefix="✔ ")]
         out += [Line(sentence, prefix="· ") for sentence in soaks.sentences(result.seconds, "This plan")]
         if result.kept:
             out.append(Line(f"not changed, because they exist: {', '.join(result.kept)}", prefix="· "))
@@ -52,12 +82,9 @@ class InitPage(NamedTuple):
             out.append(Line(text, prefix="· "))
         if result.settings:
             out.append(Line(f"wrote the contexts of your clusters to {result.settings}", prefix="✔ "))
-        if result.faults:
-            out.append(Line(f"the plan has {count(len(result.faults), 'fault')}, for example: {result.faults[0]}", prefix="! "))
         if result.is_example:
             return [*out, Line("To simulate its clusters in this shell:"), Command(f'eval "$(migrate lab up --world {WHOLE_EXAMPLE})"')]
-        out += [*upload_blocks(result.upload), *access_blocks(result.unread), *self._other_strategy()]
-        return [*out, *obstacles.all_blocks(result.obstacles), self._next()]
+        return [*out, *upload_blocks(result.upload), *self._other_strategy(), self._next()]
 
     def _other_strategy(self) -> list[Block]:
         if not self.result.needs_other_strategy:

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.doctor import Doctor
 from portkey_migrate.commands.report.drawing import fixes, words
+from portkey_migrate.commands.report.drawing.first_screen import Detail, brief, fitted, rest_line
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
 from portkey_migrate.commands.report.lint import Faults
 from portkey_migrate.core.errors import MigrateError
@@ -76,6 +78,27 @@ def _by(lines: Sequence[Fix]) -> str:
 SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 _ORDER = {"block": 0, "unknown": 0, "not-yet": 0, "warn": 1, "ok": 2, "skip": 3}
 _MOST_VARIANTS = 3  # of a warning that each get a row
+
+
+class _Row(NamedTuple):
+    """Results of one check that share a row of the table."""
+
+    records: Sequence[Any]
+    detail: Detail = Detail.FULL
+
+    @property
+    def is_urgent(self) -> bool:
+        return not self.records[0].result.passes or bool(self.records[0].data.get("blocks_later"))
+
+
+class _Shown(NamedTuple):
+    """The findings that a screen has room for."""
+
+    rows: Sequence[_Row]
+    of_doctor: Sequence[Any]
+    of_lint: Sequence[Block]
+    accepted: Sequence[Block]
+    rest: Sequence[Block] = ()  # counts the others
 
 
 class Preflight(NamedTuple):
@@ -148,14 +171,25 @@ class Preflight(NamedTuple):
         }
 
     def blocks(self, *, wide: bool) -> list[Block]:
+        """For the whole plan, the page fits on one screen."""
+        of_doctor = sorted(self.doctor.findings if self.doctor else (), key=lambda finding: finding.result.passes)
+        of_lint = self.lint.findings(wide=wide) if self.lint else []
+        everything = _Shown(self._rows(wide=wide), of_doctor, of_lint, self._accepted_lines())
+        if wide or "/" in self.subject:
+            return self._page(everything, wide=wide)
+        urgent = sum(row.is_urgent for row in everything.rows)
+        total = len(everything.rows) + len(of_doctor) + len(of_lint) + bool(everything.accepted)
+        return fitted(lambda details: self._page(_with_details(everything, details), wide=False), urgent, total - urgent)
+
+    def _page(self, shown: _Shown, *, wide: bool) -> list[Block]:
         unchanged = "" if self.down else ", nothing was changed"
         out: list[Block] = [Line(f"Preflight {self.subject}: {count(len(self.results), 'check')}{unchanged}")]
         out += [Line(sentence, strong=True) for sentence in self.down]
         if words.world(self.world):
             out.append(Line(words.world(self.world)))
         out += [Line(sentence, strong=True) for sentence in summary_of_causes(self.results)]
-        ordered = sorted(self.results, key=lambda record: (_ORDER[record.result.verdict], record.result.passes or not record.data.get("about_data")))
-        out += [*self._table(ordered, wide=wide), *self._fixes(ordered)]
+        in_full = [*chain.from_iterable(row.records for row in shown.rows if row.detail is Detail.FULL)]
+        out += [*self._table(shown.rows, wide=wide), *self._fixes(in_full)]
         if self.without_target:
             out.append(Line("Only K3s was checked, because Talos does not exist yet."))
         if self.later and wide:
@@ -164,14 +198,20 @@ class Preflight(NamedTuple):
             out.append(Line(f"Rules that pass: {', '.join(passed)}"))
         out.append(Line())
         out += [Line(f"{name} refuses the move at present: {refusal.what}", indent=2, prefix="‖ ") for name, refusal in self._refusals.items()]
+        out += shown.accepted
+        if shown.of_lint:
+            out += [Line("The plan:", strong=True), *shown.of_lint, Line()]
+        if shown.of_doctor:
+            out += [Line("This computer and its access:", strong=True), *Doctor(shown.of_doctor).short_blocks(), Line()]
+        return [*out, *shown.rest, *self._verdict(in_full, wide=wide)]
+
+    def _verdict(self, in_full: Sequence[Any], *, wide: bool) -> list[Block]:
+        """The last lines. `in_full`: the results whose fixes are on the page."""
         typed = arguments(self.subject) if "/" in self.subject else ""
-        with_command = [cause for cause in group_by_cause(self.results) if cause.by == "tool" and "\n" not in cause.fix]
-        out += self._accepted_lines()
-        out += self._plan_and_computer(wide=wide)
+        with_command = [cause for cause in group_by_cause(in_full) if cause.by == "tool" and "\n" not in cause.fix]
         problems = self.doctor.problems if self.doctor else []
         if self.blocked_by:
             return [
-                *out,
                 Line(
                     f"{count(len(self.blocked_by), 'check blocks', 'checks block')}: {', '.join(dict.fromkeys(self.blocked_by))}",
                     prefix="✖ ",
@@ -180,7 +220,7 @@ class Preflight(NamedTuple):
                 Command(f"migrate preflight {typed}".strip(), "runs the checks again", "then:" if with_command else "Next:"),
             ]
         if self.is_finished:
-            return [*out, Line("the migration is finished, so no move is left", prefix="✔ "), Command("migrate status")]
+            return [Line("the migration is finished, so no move is left", prefix="✔ "), Command("migrate status")]
         hints = [str(hint) for refusal in self._refusals.values() for hint in refusal.hints]
         warnings = self.warned_by if wide else _same_warnings_together([record for record in self.results if record.result.verdict == "warn"])
         number = len(warnings)
@@ -189,7 +229,6 @@ class Preflight(NamedTuple):
         if self.doctor:
             number += len(self.doctor.findings) - len(problems)
         return [
-            *out,
             Line("no check blocks the move" + (f", {count(number, 'warning')}" if number else ""), prefix="✔ "),
             *([Line(f"a step can still fail until you correct this: {listed(problems)}", prefix="✖ ")] if problems else []),
             *([Command("migrate state backup", "protects you if this computer is lost")] if self.lacks_passphrase else []),
@@ -204,32 +243,33 @@ class Preflight(NamedTuple):
             out.append(Line(why or "no check has reported this loss yet; some checks run only during a move", indent=4, prefix=" " * 4))
         return [Line("Accepted by the plan:", strong=True), *out, Line()] if out else []
 
-    def _plan_and_computer(self, *, wide: bool) -> list[Block]:
-        out: list[Block] = []
-        if self.lint and (of_plan := self.lint.findings(wide=wide)):
-            out += [Line("The plan:", strong=True), *of_plan, Line()]
-        if self.doctor and self.doctor.findings:
-            out += [Line("This computer and its access:", strong=True), *self.doctor.short_blocks(), Line()]
-        return out
-
-    def _table(self, ordered: Sequence[Any], *, wide: bool) -> list[Block]:
+    def _rows(self, *, wide: bool) -> list[_Row]:
         """Passed checks are only counted, because they would hide the others. What a check measures for the operator is shown."""
-        subjects = list(dict.fromkeys(record.subject for record in self.results))
-        many = len(subjects) > 1
-        shown = [record for record in ordered if wide or record.result.verdict not in ("ok", "skip") or (_measures(record) and not many)]
-        hidden = len(ordered) - len(shown)
-        passed = [Line(f"{count(hidden, 'check')} passed", prefix="✔ ")] if hidden else []
-        if not shown:
+        ordered = sorted(self.results, key=_urgency)
+        if wide:
+            return [*map(_Row, _same_passed_checks_together(ordered))]
+        many = self._has_many_subjects
+        shown = [record for record in ordered if _is_finding(record) or (_measures(record) and not many)]
+        return [*map(_Row, _same_warnings_together(shown))]
+
+    @property
+    def _has_many_subjects(self) -> bool:
+        return len({record.subject for record in self.results}) > 1
+
+    def _table(self, rows: Sequence[_Row], *, wide: bool) -> list[Block]:
+        many = self._has_many_subjects
+        number = 0 if wide else sum(not _is_finding(record) and (many or not _measures(record)) for record in self.results)
+        passed = [Line(f"{count(number, 'check')} passed", prefix="✔ ")] if number else []
+        if not rows:
             return [Line(), *passed] if passed else []
-        columns = (MARK_COLUMN, Column("RESULT"), *([Column("SUBJECT")] if many else []), Column("CHECK"), Column("DETAILS", folds=True, below=True))
-        rows = []
-        for record, *same in [[record] for record in shown] if wide else _same_warnings_together(shown):
-            names, differ = listed([other.subject for other in same]), any(other.result.message != record.result.message for other in same)
-            others = f" (similar for {names}; -o wide lists each)" if differ else f" (also {names})" if same else ""
-            later = "blocks at its turn: " if record.data.get("blocks_later") else ""
-            details = later + record.result.message + (_values(record.result) if wide else others)
-            rows.append((SYMBOLS[record.result.verdict], record.result.verdict, *([record.subject] if many else []), record.check, details))
-        return [Line(), Table(columns, tuple(rows)), *passed]
+        subject = [Column("SUBJECT")] if many else []
+        columns = (MARK_COLUMN, Column("RESULT"), *subject, Column("CHECK"), Column("DETAILS", folds=True, below=True))
+        cells = []
+        for row in rows:
+            record = row.records[0]
+            verdict = record.result.verdict
+            cells.append((SYMBOLS[verdict], verdict, *([record.subject] if subject else []), record.check, _details(row, wide=wide)))
+        return [Line(), Table(columns, tuple(cells)), *passed]
 
     def _fixes(self, ordered: Sequence[Any]) -> list[Block]:
         """The lines that fix something: each remedy once, with the lines for `accept-losses` of all subjects that have it."""
@@ -242,6 +282,48 @@ class Preflight(NamedTuple):
             for line in more:
                 out += fixes.blocks(line, " " * 5)
         return [Line(), *out] if out else []
+
+
+def _with_details(everything: _Shown, details: Sequence[Detail]) -> _Shown:
+    """`details`: for the findings in the order of the fields. Only a row has a brief form."""
+    remaining = iter(details)
+    rows = [row._replace(detail=next(remaining)) for row in everything.rows]
+    of_doctor = [finding for finding in everything.of_doctor if next(remaining) is not Detail.HIDDEN]
+    of_lint = [line for line in everything.of_lint if next(remaining) is not Detail.HIDDEN]
+    accepted = () if next(remaining, None) is Detail.HIDDEN else everything.accepted
+    rest = rest_line(details, "migrate preflight -o wide")
+    return _Shown([row for row in rows if row.detail is not Detail.HIDDEN], of_doctor, of_lint, accepted, rest)
+
+
+def _is_finding(record: Any) -> bool:
+    return record.result.verdict not in ("ok", "skip")
+
+
+def _urgency(record: Any) -> tuple[int, bool, bool]:
+    return _ORDER[record.result.verdict], not record.data.get("blocks_later"), record.result.passes or not record.data.get("about_data")
+
+
+def _details(row: _Row, *, wide: bool) -> str:
+    record, *same = row.records
+    message = ("blocks at its turn: " if record.data.get("blocks_later") else "") + str(record.result.message)
+    if wide:
+        return message + (f" (passes for {len(same)} more)" if same else _values(record.result))
+    if row.detail is Detail.BRIEF:
+        return brief(message) + (f" (and {len(same)} more)" if same else "")
+    names = listed([other.subject for other in same])
+    if any(other.result.message != record.result.message for other in same):
+        return f"{message} (similar for {names}; -o wide lists each)"
+    return f"{message} (also {names})" if same else message
+
+
+def _same_passed_checks_together(records: Sequence[Any]) -> list[list[Any]]:
+    """A check that passes for many subjects gets one row, or thousands of these would hide the findings."""
+    passes = Counter(record.check for record in records if not _is_finding(record))
+
+    def row_of(place: int, record: Any) -> object:
+        return record.check if not _is_finding(record) and passes[record.check] > _MOST_VARIANTS else place
+
+    return [*grouped((row_of(place, record), record) for place, record in enumerate(records)).values()]
 
 
 def _reason(line: Acceptance) -> str:

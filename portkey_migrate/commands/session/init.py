@@ -20,7 +20,7 @@ from portkey_migrate.commands.session import plan_folder
 from portkey_migrate.commands.session.connections import Connections, environment
 from portkey_migrate.commands.session.init_machines import Unread, read_vms, refuse_to_forget, unread_machines, with_facts
 from portkey_migrate.commands.session.other_migrations import other_migration_in, refuse
-from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.commands.session.plan_files import load_draft, load_plan
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.errors import Blocked, JournalUnusable, Locked, PlanInvalid, Usage, WrongCluster
@@ -43,7 +43,7 @@ from portkey_migrate.planning.files.commits import needed_commits
 from portkey_migrate.planning.files.files import app_entry, files
 from portkey_migrate.planning.files.folders import refusals
 from portkey_migrate.planning.for_the_lab.simulation import simulation
-from portkey_migrate.planning.home import Home, changes, summary, warnings, work_for_the_owner
+from portkey_migrate.planning.home import Home, changes, summary, unaccounted, warnings, work_for_the_owner
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.order.obstacles import about_groups, obstacles_of
 from portkey_migrate.planning.order.order import SOAK
@@ -70,7 +70,7 @@ class Result(NamedTuple):
     settings: str = ""  # the settings file, if it was written
     has_target: bool = True  # whether a Talos cluster was read
     undecided: int = 0  # values that only the operator can decide
-    faults: Sequence[str] = ()  # other faults, such as an unknown product
+    faults: Sequence[str] = ()  # other faults of a plan that the owner has edited
     changes: Sequence[str] | None = None  # since the plan was written; None: this run has written it
     is_example: bool = False
     entries: Sequence[str] = ()  # lines for apps.yaml, for new apps
@@ -81,6 +81,8 @@ class Result(NamedTuple):
     upload: Sequence[str] = ()  # the lines of the command that gives the schematics to the Image Factory
     obstacles: Sequence[Obstacle] = ()  # of the order
     unread: Unread | None = None  # machines that would have answered some of the decisions
+    decisions: Sequence[str] = ()  # the keys of the undecided values in a new plan
+    demands: Sequence[str] = ()  # the warnings that ask the owner to do something
 
 
 @dataclass(frozen=True)
@@ -121,13 +123,15 @@ def init(
         return _compare(home, folder, state, sentence_about(home))
     home = with_machines(home, connections, request.command(options), progress)
     texts = files(home)
+    decisions = _decisions(folder, state, texts)
     written, kept = plan_folder.write_new(folder, texts)
     plan_folder.save_proposal(state, plan_folder.Proposal(texts))
     not_simulated = save(state, home, summary(home))
     remembered = connections.settings.path if remember(home, connections, request) else ""
-    undecided, faults = _faults(folder)
-    result = Result(sentence_about(home), _warnings(home), written, kept, remembered, home.target is not None, undecided, faults)
+    result = Result(sentence_about(home), _warnings(home), written, kept, remembered, home.target is not None, len(decisions))
     return result._replace(
+        decisions=decisions,
+        demands=_demands(home),
         not_simulated=not_simulated,
         seconds=SOAK * sum(bool(wave.apps) for wave in home.order.waves),
         needs_other_strategy=_lacks_a_machine(home) and not replicating_apps(home.assignment),
@@ -275,11 +279,14 @@ def obstacles(home: Home, connections: Connections) -> list[Obstacle]:
     return [*obstacles_of(home.order, shell_line(KUBECTL.words_for(connections.kube("source"), "")))]
 
 
-def _warnings(home: Home) -> list[str]:
+def _demands(home: Home) -> list[str]:
     commits = (f"A commit is needed: {commit.change}." for commit in needed_commits(home))
-    found = [*warnings(home, carried_settings(copied.planned_tasks(home))), *refusals(home), *commits, *doubts.of_platform(home)]
-    found += copied.about_staying_objects(home)
-    return [*work_for_the_owner(home), *found, *about_groups(home.order), *_limits_of_the_strategy(home)]
+    return [*_limits_of_the_strategy(home), *work_for_the_owner(home), *refusals(home), *unaccounted(home), *commits]
+
+
+def _warnings(home: Home) -> list[str]:
+    of_apps = warnings(home, carried_settings(copied.planned_tasks(home)))
+    return [*of_apps, *doubts.of_platform(home), *copied.about_staying_objects(home), *about_groups(home.order)]
 
 
 def _limits_of_the_strategy(home: Home) -> Iterator[str]:
@@ -331,6 +338,18 @@ def remember(home: Home, connections: Connections, request: Request) -> bool:
     """Adds the contexts and the checkout to the settings. Returns whether they lacked one."""
     contexts = {side: connections.context(side) for side in ("source", *(["target"] if home.target is not None else []))}
     return connections.settings.remember(contexts, _checkout(request.repo, connections))
+
+
+def _decisions(folder: Path, state: Path, texts: Mapping[str, str]) -> list[str]:
+    """The keys that a new plan leaves open. A plan with any other fault is refused, because no command could read it."""
+    try:
+        with plan_folder.copy_with(folder, texts) as copy:
+            return load_draft(copy)[1]
+    except PlanInvalid as error:
+        kept = plan_folder.keep_unusable(state, texts)
+        why = next(fault for fault in (*error.faults, error.why) if fault not in error.undecided)
+        safe = f"No plan was written. Please report this fault. To go on, correct that line in {kept}, and copy its directories to {folder}."
+        raise PlanInvalid("`migrate` cannot write a valid plan for this cluster", why=why, safe=safe, hint="migrate lint") from None
 
 
 def _faults(folder: Path) -> tuple[int, list[str]]:
@@ -386,7 +405,7 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     undecided, faults = _faults(folder)
     return Result(
         read_, _warnings(home), undecided=undecided, faults=faults, changes=differences, entries=entries, not_simulated=not_simulated,
-        compares_apps_only=seen is None, needs_other_strategy=wants_evening,
+        compares_apps_only=seen is None, needs_other_strategy=wants_evening, demands=_demands(home),
     )  # fmt: skip
 
 

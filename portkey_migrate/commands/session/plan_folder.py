@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 import shutil
-from collections.abc import Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from portkey_migrate.commands.session import git
@@ -22,6 +23,7 @@ from portkey_migrate.planning.replanning.parts import plain_text
 PROPOSAL = "proposal.json"
 #: In `state/`: the files that the last `migrate init --replan` has replaced.
 PREVIOUS = "previous-plan"
+_UNUSABLE = "unusable-plan"
 _NEW = ".phases.new"
 _OLD = ".phases.old"
 _NOT_FOR_GIT = "# The journal with its key, and credentials that may be copied here.\n/state/\n/k3s.yaml\n/secrets.yaml\nkubeconfig*\ntalosconfig*\n"
@@ -132,6 +134,23 @@ def write_copy(folder: Path, copy: Path, texts: Mapping[str, str]) -> None:
             link = copy / beside / file.name
             if not link.exists():
                 link.symlink_to(file.absolute())
+
+
+@contextmanager
+def copy_with(folder: Path, texts: Mapping[str, str]) -> Iterator[Path]:
+    """Such a version of a plan in a temporary folder."""
+    with TemporaryDirectory(prefix="pm-plan-") as name:
+        write_copy(folder, Path(name), texts)
+        yield Path(name)
+
+
+def keep_unusable(state: Path, texts: Mapping[str, str]) -> Path:
+    """Writes a proposal that does not load below `state/`, and returns its folder."""
+    state_files.make_folder(state)
+    shutil.rmtree(state / _UNUSABLE, ignore_errors=True)
+    for path, text in texts.items():
+        _write(state / _UNUSABLE / path, text)
+    return state / _UNUSABLE
 
 
 def _write(file: Path, text: str) -> None:

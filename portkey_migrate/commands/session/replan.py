@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from portkey_migrate.commands.session import init, plan_folder, session
@@ -175,7 +174,7 @@ class _Replanning:
 
     @contextmanager
     def _context(self, draft: Draft) -> Iterator[Context]:
-        with self._in_a_folder(draft.version) as folder:
+        with plan_folder.copy_with(self.folder, draft.version.texts) as folder:
             plan, _ = load_draft(folder)
             with session.view(folder, self.state, self.options, draft=plan, connected=self.connections) as viewer:
                 viewer.reads.widen()
@@ -184,20 +183,13 @@ class _Replanning:
     def _load(self, version: Version, *, is_new: bool = False) -> tuple[Plan, list[str]]:
         """The plan, and its open decisions."""
         try:
-            with self._in_a_folder(version) as folder:
+            with plan_folder.copy_with(self.folder, version.texts) as folder:
                 plan, undecided = load_draft(folder)
         except PlanInvalid as error:
             fault = next(fault for fault in (*error.faults, error.why) if fault not in error.undecided)
             what = "the new plan would not fit your edits" if is_new else "the plan has a fault"
             raise PlanInvalid(what, why=fault, hint="migrate init --replan" if is_new else "migrate lint", faults=error.faults) from None
         return replace(plan, home=str(self.folder.absolute())), undecided
-
-    @contextmanager
-    def _in_a_folder(self, version: Version) -> Iterator[Path]:
-        with TemporaryDirectory(prefix="pm-replan-") as name:
-            folder = Path(name)
-            plan_folder.write_copy(self.folder, folder, version.texts)
-            yield folder
 
     def _write(self, home: Home, versions: Versions, new: Version, proposed: Version) -> None:
         if new.texts != versions.owners.texts:

@@ -34,7 +34,7 @@ from portkey_migrate.planning.files import relocations
 from portkey_migrate.planning.files.connection_wait import connection_wait_lines
 from portkey_migrate.planning.files.folders import may_keep_a_disk, method_line, volume_lines
 from portkey_migrate.planning.files.phases import Phase, Row, phases
-from portkey_migrate.planning.home import Home, left_out
+from portkey_migrate.planning.home import Home, left_out, unaccounted
 from portkey_migrate.planning.k3s.apps import FoundApp
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.planning.k3s.networks import networks_of
@@ -106,7 +106,7 @@ def migration(home: Home) -> str:
             *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
         ]
     lines += [*_node_names(home), *relocations.decision_lines(home), *_components(home), *_leave_behind(home), *_not_copied(home)]
-    missing = [*left_out(home, carried_settings(copied.planned_tasks(home))), *doubts.of_platform(home)]
+    missing = [*unaccounted(home), *left_out(home, carried_settings(copied.planned_tasks(home))), *doubts.of_platform(home)]
     missing += [*ingress.doubts(home), *schematics.doubts(home), *machine_patches.doubts(home)]
     if missing:
         lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
@@ -276,7 +276,7 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
         lines.append("    outage: 10m")
     lines += [f"    {line}" for line in _devices(home, app)]
     lines += [f"    {line}" for line in plan_lines(after_start)] if after_start else []
-    if proposal.tell:
+    if proposal.tell and not home.all_at_once:  # there, all apps share one downtime
         lines.append("    " + entry("tell", proposal.tell))
     return lines
 

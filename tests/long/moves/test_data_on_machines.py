@@ -14,7 +14,7 @@ from portkey_migrate.core.model.results import ok
 from portkey_migrate.inspection.platform.components import Way
 from portkey_migrate.moves import registry
 from portkey_migrate.planning.files.files import files
-from portkey_migrate.planning.home import warnings
+from portkey_migrate.planning.home import unaccounted
 from portkey_migrate.planning.platform.copied import fates
 from tests.support.homes import home as home_of
 from tests.support.lab_operator import lab_operator
@@ -105,4 +105,4 @@ def test_init_copies_what_a_machine_of_k3s_serves(world):
     assert home.products[1].volumes == "local-path"
     assert [component.way for component in fates(home).components if "nfs" in component.name] == [Way.LEFT]
     assert f'# leave-behind:\n#   nfs:\n#     - "{SHARE}"\n' in files(home)["phases/migration.yaml"]
-    assert any(f"before its machine is converted: NFS folder {SHARE}" in warning for warning in warnings(home))
+    assert any(f"before its machine is converted: NFS folder {SHARE}" in warning for warning in unaccounted(home))

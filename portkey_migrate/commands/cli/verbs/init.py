@@ -46,7 +46,7 @@ def _overlays(_context: click.Context, _option: click.Parameter, given: tuple[st
 @click.option("--replan", is_flag=True, help="Update the plan that exists. Your answers and edits stay, and so does what has begun.")
 @click.option("--dry-run", is_flag=True, help="With --replan: show the changes, and write nothing.")
 @options.clusters
-@options.output("table", "json", "yaml", "name", "markdown")
+@options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
 def command(
     name: str,
@@ -63,7 +63,8 @@ def command(
     """Reads your clusters and writes a plan for you to review.
 
     It also reads the machines, if ssh reaches them. It changes nothing there or in a cluster. A plan that exists changes only with --replan:
-    without it, the command shows what has changed in the clusters since.
+    without it, the command shows what has changed in the clusters since. The warnings are shortened to fit on one screen, and `-o wide`
+    has all of them.
     """
     from portkey_migrate.commands.session import init, plan_folder
     from portkey_migrate.commands.session.replan import replan as update_plan

@@ -23,7 +23,7 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
     For the whole plan, it checks each app and each machine. It also shows what `lint` and `doctor` find, which does not change the exit status.
     For one subject, it also shows whether its needs, its soak or its window refuse the move at present. That does not change the exit status.
     For an app that runs on Talos, it also measures how much was written since the switchover, and records that for `migrate status`.
-    Passed checks are only counted, and `-o wide` lists them.
+    The result for the whole plan fits on one screen. `-o wide` has every finding with its fix, and lists the passed checks.
     It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
     """
     from portkey_migrate.commands.session import end_of_k3s, preflight

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from portkey_migrate.apps.copies.platform_records import drift_of_copy, read_records
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
 from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
-from portkey_migrate.apps.platform.copy.records import drift_of_copy, read_records
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import CLUSTERS, Task, value_at

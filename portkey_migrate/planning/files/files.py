@@ -39,11 +39,11 @@ from portkey_migrate.planning.k3s.apps import FoundApp
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.planning.k3s.networks import networks_of
 from portkey_migrate.planning.k3s.products import unusual_names
+from portkey_migrate.planning.kubernetes_version import kubernetes_for_talos
 from portkey_migrate.planning.order.order import SOAK
 from portkey_migrate.planning.order.order_patches import order_files
 from portkey_migrate.planning.platform import charts, cilium, copied, doubts, gitops, ingress, installs, talos_pools
 from portkey_migrate.planning.platform.addresses import AT_NODES, serves_at_nodes
-from portkey_migrate.planning.platform.running_versions import kubernetes_for_talos
 from portkey_migrate.planning.talos import machine_patches, schematics
 from portkey_migrate.planning.talos.machine_settings import Setting, common_settings, own_settings
 from portkey_migrate.systems.talos.documents import SCHEMATIC

@@ -6,34 +6,15 @@ from collections.abc import Iterable, Iterator
 
 from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.cluster.workloads import OWNERS
-from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.known_products import PRODUCTS, ROWS, VERSIONS, Product
-from portkey_migrate.core.model.talos_settings import KUBERNETES_OF_TALOS, minor
-from portkey_migrate.core.model.versions import OLDEST_KUBERNETES_OF_CILIUM, PROPOSED_TALOS, numbers
+from portkey_migrate.core.model.known_products import PRODUCTS, ROWS, Product
+from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, pod_template
 from portkey_migrate.inspection.assignment.platform_parts import main_image
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.k3s.products import component_of
-
-AS_ON_K3S = "as on K3s"
-
-
-def kubernetes_for_talos(home: Home) -> tuple[str, str]:
-    """The version of Kubernetes for a new cluster, and the reason."""
-    on_k3s, (oldest, newest) = _kubernetes_of(home.source), KUBERNETES_OF_TALOS[minor(PROPOSED_TALOS)]
-    if minor(on_k3s) > (1, newest):
-        return f"v1.{newest}.0", f"Talos {PROPOSED_TALOS} runs no newer minor version"
-    if minor(on_k3s) < max((1, oldest), OLDEST_KUBERNETES_OF_CILIUM):
-        return VERSIONS["kubernetes"].proposed, f"Talos or Cilium does not support {on_k3s or 'the version'} of K3s"
-    return on_k3s, AS_ON_K3S
-
-
-def _kubernetes_of(cluster: Contents) -> str:
-    """The newest version of its nodes, without the suffix of K3s; "": it has none."""
-    newest = max((numbers(str(value_at(node, "status.nodeInfo.kubeletVersion"))) for node in cluster.all("Node")), default=())
-    return f"v{'.'.join(map(str, newest))}" if newest else ""
+from portkey_migrate.planning.kubernetes_version import kubernetes_for_talos, kubernetes_of
 
 
 def running_version(component: Product, workloads: Iterable[Object]) -> str:
@@ -62,10 +43,10 @@ def chart_for(component: Product, running: str) -> tuple[str, str]:
 
 def downgrades(home: Home) -> Iterator[str]:
     """Where Talos is behind K3s: in Kubernetes, in Cilium, or in a component that it has already."""
-    on_k3s = _kubernetes_of(home.source)
+    on_k3s = kubernetes_of(home.source)
     on_talos, reason = kubernetes_for_talos(home) if home.converts_machines else ("", "")
     if home.target is not None:
-        on_talos, reason = _kubernetes_of(home.target), "`migrate` does not upgrade a cluster"
+        on_talos, reason = kubernetes_of(home.target), "`migrate` does not upgrade a cluster"
     if on_talos and minor(on_talos) < minor(on_k3s):
         yield f"Kubernetes goes back from {on_k3s} to {on_talos}, because {reason}. Talos can refuse or drop newer fields of your objects."
     cilium = running_version(PRODUCTS["cilium"], home.source.all(*OWNERS))

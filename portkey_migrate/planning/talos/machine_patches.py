@@ -15,7 +15,7 @@ from portkey_migrate.machines.talos import links, options
 from portkey_migrate.planning.home import Home, once_per_home
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.planning.k3s.networks import networks_of
-from portkey_migrate.planning.platform.running_versions import AS_ON_K3S, kubernetes_for_talos
+from portkey_migrate.planning.kubernetes_version import AS_ON_K3S, kubernetes_for_talos
 from portkey_migrate.systems.talos import flags, vlans
 from portkey_migrate.systems.talos.documents import Document
 from portkey_migrate.systems.talos.schematics import NVIDIA_PATCH

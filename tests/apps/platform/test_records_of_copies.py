@@ -5,8 +5,8 @@ from functools import partial
 
 import pytest
 
+from portkey_migrate.apps.copies.platform_records import Records, drift_of_copy, record_of
 from portkey_migrate.apps.copies.recorded_copies import Drift
-from portkey_migrate.apps.platform.copy.records import Records, drift_of_copy, record_of
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.secret import mac
 from tests.support.manifests import manifest, service

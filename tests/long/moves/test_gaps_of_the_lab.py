@@ -60,7 +60,7 @@ def test_apps_that_do_not_work_before_any_move_are_left_out(attic, tmp_path):
     assert (document["verdict"], document["reasons"], document["refused"]) == ("clean", [], [])
     assert [(app["name"], app["state"]) for app in document["apps"]] == [("feeds", "reclaimed")]
     assert document["not_simulated"]["app/notes"] == "the lab cannot create its objects"
-    assert "even before a move: a Pod does not get ready" in document["not_simulated"]["app/photos"]
+    assert "even before a move: photos is planned and served by none" in document["not_simulated"]["app/photos"]
     assert Rehearsal(document).blocks(wide=False)[0].text.startswith("The lab has simulated 1 of 4 apps.")
     with pytest.raises(Usage, match="app/blog is not simulated"):
         rehearsed("app/blog", tmp_path)

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from posixpath import normpath
 
+from portkey_migrate.apps.copies.platform_records import Records, read_records
 from portkey_migrate.apps.copies.recorded_copies import Drift
 from portkey_migrate.apps.objects.health import subject_of_the_platform
-from portkey_migrate.apps.platform.copy.records import Records, read_records
 from portkey_migrate.apps.platform.copy.task import drifts_of, pending_objects
 from portkey_migrate.apps.workloads.host_paths import is_on_talos
 from portkey_migrate.apps.workloads.node_demands import label_node, shortfall_of

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from portkey_migrate.apps.copies.platform_records import read_records
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE, installation_of
 from portkey_migrate.apps.platform.copy.checks import REPEAT
-from portkey_migrate.apps.platform.copy.records import read_records
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped

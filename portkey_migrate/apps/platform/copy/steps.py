@@ -8,11 +8,11 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.copies.cluster_ips import fix_for_cluster_ip, with_cluster_ip
 from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of, removed_fields
 from portkey_migrate.apps.copies.node_ports import fix_for_node_port, require_free_node_ports, with_node_ports
+from portkey_migrate.apps.copies.platform_records import DECLARED, Records, drift_of_copy, read_records, record_of
 from portkey_migrate.apps.copies.recorded_copies import Drift, with_record
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import ReturnFields
-from portkey_migrate.apps.platform.copy.records import DECLARED, Records, drift_of_copy, read_records, record_of
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, LAST_APPLIED, MADE_BY_FIELD, MARK_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, pod_spec

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from portkey_migrate.apps.copies.platform_records import Records, drift_of_copy, read_records
 from portkey_migrate.apps.copies.recorded_copies import Drift
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import ReturnFields
-from portkey_migrate.apps.platform.copy.records import Records, drift_of_copy, read_records
 from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents, ReturnFieldsOfDefinition
 from portkey_migrate.apps.platform.custom_dns import COREFILE, AddCustomDns, RestartCoreDns, edits_of, has_own_dns, lacking
 from portkey_migrate.apps.secrets.steps import KeepValues

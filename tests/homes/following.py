@@ -1,5 +1,6 @@
 """An owner who knows only what is printed, and pastes the lines of a remedy where it says."""
 
+import json
 import re
 import shlex
 from copy import deepcopy
@@ -56,8 +57,17 @@ def _kubectl(home, words):
             _node(home, name)["metadata"]["labels"].update([label.split("=")])
         case ["-n", namespace, "delete", pod]:
             del home.k3s.objects["Pod", namespace, pod.removeprefix("pod/")]
+        case ["-n", namespace, "patch", kind, name, "--type=merge", "-p", patch]:
+            home.k3s.put(merge_patch(home.k3s.objects[kind.capitalize(), namespace, name], json.loads(patch)))
         case _:
             raise AssertionError(f"this command is no remedy: kubectl {shlex.join(words)}")
+
+
+def merge_patch(old, patch):
+    if not isinstance(patch, dict):
+        return patch
+    changed = {**old, **{key: merge_patch(old.get(key, {}), value) for key, value in patch.items()}}
+    return {key: value for key, value in changed.items() if value is not None}
 
 
 def _node(home, name):

@@ -10,12 +10,16 @@ from tests.support.manifests import claim, ingress, manifest, website, workload
 
 HOSTNAME = "kubernetes.io/hostname"
 AGENTS = {"cellar": "192.0.2.12", "porch": "192.0.2.13", "shed": "192.0.2.14"}
+#: With this mode, a volume can change its node on K3s.
+LOCAL_PATH = manifest("StorageClass//local-path", provisioner="rancher.io/local-path", volumeBindingMode="WaitForFirstConsumer")
 
 
 def _volume(namespace, name, machine):
     term = {"matchExpressions": [{"key": HOSTNAME, "operator": "In", "values": [machine]}]}
     of_the_app, volume = claim(namespace, name, local={"path": f"/data/{namespace}-{name}"}, nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
     of_the_app["spec"] |= {"resources": {"requests": {"storage": "1Gi"}}, "storageClassName": "local-path", "accessModes": ["ReadWriteOnce"]}
+    volume["metadata"]["annotations"]["pv.kubernetes.io/provisioned-by"] = "rancher.io/local-path"
+    volume["spec"] |= {"storageClassName": "local-path", "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}}
     return [of_the_app, volume]
 
 
@@ -67,7 +71,7 @@ APPS = {
 def random_home(seed):
     """The objects of its K3s."""
     dice = random.Random(seed)  # noqa: S311 (a seed makes a failure repeatable)
-    objects = [*yaml.safe_load_all((CASES / "one-machine.yaml").read_text())]
+    objects = [*yaml.safe_load_all((CASES / "one-machine.yaml").read_text()), LOCAL_PATH]
     for name in [*AGENTS][: dice.choice([0, 1, 2, 2, 3])]:
         node = agent(name, AGENTS[name], dice.choice(["4Gi", "8Gi", "8Gi", "16Gi"]))
         node["spec"] = dice.choice([{}, {}, {}, {"unschedulable": True}, {"taints": [{"key": "desk", "effect": "NoSchedule"}]}])

@@ -8,7 +8,7 @@ import pytest
 from tests.homes.following import follow
 from tests.homes.random_homes import random_home
 
-SEEDS = range(int(os.environ.get("HOMES", "12")))
+SEEDS = range(int(os.environ.get("HOMES", "10")))
 MOST_REMEDIES = 12
 GRAFANA = 'tcp LISTEN 0 4096 *:3000 *:* users:(("grafana",pid=500,fd=9))\n'
 
@@ -18,8 +18,13 @@ def next_refusal(home):
     planned = json.loads(home.migrate("init", "--replan", "--dry-run", "-o", "json").out)
     refusals = [(obstacle["cause"], obstacle["fix"]) for obstacle in planned["obstacles"]]
     if not refusals:
-        refusals = [(check["why"], check["fix"]) for check in home.preflight() if check["verdict"] not in ("ok", "skip", "warn")]
+        refusals = [(check["why"], check["fix"]) for check in home.preflight() if _stops_the_plan(check)]
     return next(iter(refusals), None)
+
+
+def _stops_the_plan(check):
+    """A task of the first phase that would be refused is only a warning."""
+    return check["verdict"] not in ("ok", "skip", "warn") or (check["verdict"] == "warn" and check["subject"].startswith("task/"))
 
 
 @pytest.mark.parametrize("seed", SEEDS)

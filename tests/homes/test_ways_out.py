@@ -2,9 +2,12 @@
 
 import json
 import re
+from itertools import chain
 
+from portkey_migrate.apps.platform.copy.checks import how_to_open_gate
 from tests.homes.following import follow
 from tests.homes.machines import agent
+from tests.homes.random_homes import APPS, LOCAL_PATH
 from tests.homes.remedies import blocks, fix_of
 from tests.support.manifests import claim, manifest, website, workload
 
@@ -115,3 +118,23 @@ def test_object_of_an_operator_can_be_left_behind_in_one_step(load):
     home.init()
     assert follow(home, fix_of(home, "app-is-as-planned", "app", "shop").partition("\n")[2])
     assert ([*home.plan.apps], blocks(home)) == (["pantry"], set())
+
+
+def test_first_preflight_names_the_selector_that_keeps_a_volume_on_its_node(load):
+    apps = ([manifest(f"Namespace//{name}"), *APPS["pinned-volume"](name, name)] for name in ("attic", "cellar"))
+    home = load("one-machine", agent("cellar", "192.0.2.12", "8Gi"), LOCAL_PATH, *chain.from_iterable(apps))
+    home.init()
+    assert follow(home, fix_of(home, "volumes-can-change-machines"))
+    assert "volumes-can-change-machines" not in home.migrate("preflight").text
+
+
+def test_kind_that_kubernetes_has_removed_gets_no_feature_gate():
+    assert how_to_open_gate("PodSecurityPolicy", "policy/v1beta1") == []
+    assert "MutatingAdmissionPolicy=true" in str(how_to_open_gate("MutatingAdmissionPolicy", "admissionregistration.k8s.io/v1beta1"))
+
+
+def test_control_plane_in_another_network_is_told_to_become_a_worker(load):
+    home = load("three-machines")
+    home.init(all_at_once=True, decides=False)
+    home.decide(vip="198.51.100.9")
+    assert "Give a node in another network `becomes: worker`" in fix_of(home, "network-fits-talos")

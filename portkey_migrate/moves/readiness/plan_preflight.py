@@ -146,11 +146,24 @@ def _at_their_turns(ahead: LookAhead, shown: Sequence[CheckRecord], *, has_k3s: 
 
 
 def _awaited_commits(subjects: Subjects) -> Iterator[CheckRecord]:
-    """The failed checks of the tasks that wait for a commit in Git. They are shown early, so that one commit can settle all of them."""
+    """The failed checks of the tasks that wait for a commit in Git. They are shown early, so that one commit can settle all of them.
+
+    A volume that changes its node on K3s needs one if its Pods select the old node.
+    """
     for name, task in subjects.plan.tasks.items():
-        if task.method == "check" and not subjects.reached(f"task/{name}", "done"):
-            records = walk(Turn(subjects, subjects.find(f"task/{name}"), is_now=True), lambda check: check.for_tasks and "commit" in check.settled_by)
+        is_relocation = task.destination is not None and task.destination.side == "source"
+        if (task.method == "check" or is_relocation) and not subjects.reached(f"task/{name}", "done"):
+            turn = Turn(subjects, subjects.find(f"task/{name}"), is_now=True)
+            records = walk(turn, _is_about_the_destination if is_relocation else _waits_for_a_commit)
             yield from (_as_warning(record) for record in records if not record.result.passes)
+
+
+def _waits_for_a_commit(check: CheckDefinition) -> bool:
+    return check.for_tasks and "commit" in check.settled_by
+
+
+def _is_about_the_destination(check: CheckDefinition) -> bool:
+    return check.id == "volumes-can-change-machines"
 
 
 def _as_warning(record: CheckRecord) -> CheckRecord:

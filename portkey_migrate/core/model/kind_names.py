@@ -84,3 +84,9 @@ def is_prerelease(api_version: str) -> bool:
     """Kubernetes serves such a version of its own kinds only behind a feature gate."""
     version = api_version.rpartition("/")[2]
     return "alpha" in version or "beta" in version
+
+
+def is_removed(kind: str, api_version: str) -> bool:
+    """Whether Kubernetes has removed this beta version of one of its kinds by 1.30. No feature gate brings it back."""
+    has_no_new_kinds = api_version.partition("/")[0] in ("extensions", "apps", "batch", "policy", "autoscaling", "rbac.authorization.k8s.io")
+    return is_prerelease(api_version) and (has_no_new_kinds or kind in ("Ingress", "CSIDriver") or kind.endswith("WebhookConfiguration"))

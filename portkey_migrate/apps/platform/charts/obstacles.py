@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.charts.renderings import Rendering
-from portkey_migrate.apps.platform.copy.checks import how_to_open_gate, is_behind_a_gate
+from portkey_migrate.apps.platform.copy.checks import how_to_open_gate, is_behind_a_gate, why_not_served
 from portkey_migrate.apps.platform.installed import applied_documents
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
@@ -35,8 +35,9 @@ def obstacles(release: Rendering, earlier: Sequence[Rendering], context: Context
         yield report(context, "undefined-kinds", kinds, what, fix, subject=subject)
     versions = {(key.kind, release.objects[key].manifest["apiVersion"]) for key in release.owned if is_kubernetes_group(group_and_kind(key.kind)[0])}
     for kind, version in sorted(found for found in versions if is_behind_a_gate(*found, context)):
-        what = f"{release.task} would fail, because its chart has a {kind}, and Talos serves {version} only behind a feature gate"
-        yield report(context, "undefined-kinds", [kind], what, how_to_open_gate(kind, version), subject=subject)
+        what = f"{release.task} would fail, because its chart has a {kind}, and {why_not_served(kind, version)}"
+        upgrade = Fix("upgrade this component on K3s to a version without that kind, and then run", "migrate init --replan")
+        yield report(context, "undefined-kinds", [kind], what, how_to_open_gate(kind, version) or upgrade, subject=subject)
     if taken := sorted("/".join(filter(None, key)) for key in _made_earlier(release, earlier, tasks, context)):
         what = f"{release.task} would fail, because an earlier task makes {listed(taken)}, which its chart has too"
         fix = [FileEdit("add to its `run`", "--take-ownership")]

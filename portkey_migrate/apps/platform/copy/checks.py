@@ -21,7 +21,7 @@ from portkey_migrate.core.hints import FileEdit, Fix, Fixes, file_lines
 from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, is_prerelease
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, is_prerelease, is_removed
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.text import count, listed
@@ -81,8 +81,9 @@ def _gated_kinds(fates: Fates, context: Context) -> Iterator[CheckResult]:
         if keys := [key for key in of_version if is_behind_a_gate(key.kind, version, context)]:
             kind = keys[0].kind
             given_up = lines_to_leave(context.plan, {"objects": [key.as_in_plans for key in keys]})
-            fix = [*how_to_open_gate(kind, version), FileEdit("or add to phases/migration.yaml:"), *given_up]
-            yield block(f"the platform has a {kind}, and Talos serves {version} only behind a feature gate", fix)
+            patch = how_to_open_gate(kind, version)
+            fix = [*patch, FileEdit(f"{'or ' if patch else ''}add to phases/migration.yaml:"), *given_up]
+            yield block(f"the platform has a {kind}, and {why_not_served(kind, version)}", fix)
 
 
 def is_behind_a_gate(kind: str, version: str, context: Context) -> bool:
@@ -96,7 +97,14 @@ def is_behind_a_gate(kind: str, version: str, context: Context) -> bool:
     return bool(context.plan.nodes) and version not in patches and "api/all" not in patches
 
 
+def why_not_served(kind: str, version: str) -> str:
+    return f"Kubernetes has removed {version}" if is_removed(kind, version) else f"Talos serves {version} only behind a feature gate"
+
+
 def how_to_open_gate(kind: str, version: str) -> list[Fix]:
+    """Nothing for a version that was removed: with an unknown gate, the API server does not start."""
+    if is_removed(kind, version):
+        return []
     flags = {"runtime-config": f"{version}=true", "feature-gates": f"{kind.removesuffix('Binding')}=true"}
     return [
         FileEdit("give the control plane nodes of Talos this patch, with the gates of K3s:"),

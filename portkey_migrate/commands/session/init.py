@@ -123,11 +123,11 @@ def init(
         return _compare(home, folder, state, sentence_about(home))
     home = with_machines(home, connections, request.command(options), progress)
     texts = files(home)
+    remembered = connections.settings.path if remember(home, connections, request) else ""
     decisions = _decisions(folder, state, texts)
     written, kept = plan_folder.write_new(folder, texts)
     plan_folder.save_proposal(state, plan_folder.Proposal(texts))
     not_simulated = save(state, home, summary(home))
-    remembered = connections.settings.path if remember(home, connections, request) else ""
     result = Result(sentence_about(home), _warnings(home), written, kept, remembered, home.target is not None, len(decisions))
     return result._replace(
         decisions=decisions,

@@ -74,7 +74,7 @@ _LONG = 32
 #: The lasting name of a device has its model and its serial, so it is matched whole and left alone.
 _RUN = re.compile(rf"(?P<device>/dev/\w+/by-[\w/.:+-]+)|[A-Za-z0-9+/_=-]{{{_LONG},}}")
 #: A part of a path, or of an object's name such as `HTTPRoute/media/jellyfin-4k`. A random key mixes cases and digits within a part.
-_WORD = re.compile(r"[A-Z]?[a-z0-9_-]*|[A-Z][A-Za-z]*")
+_WORD = re.compile(r"[A-Z]?[a-z0-9]*|[A-Z][A-Za-z]*|[A-Z0-9]+")
 _KEY = re.compile(
     r"(?:^|[-. ])(?:password|passwd|passphrase|pwd|token|secret|api-?key|private-?key|access-?key|credentials?|authorization)$", re.IGNORECASE
 )
@@ -101,7 +101,7 @@ def matches(text: str, certainty: Certainty) -> Iterator[re.Match[str]]:
             yield from re.finditer(shape, text, re.IGNORECASE)
     if certainty is Certainty.SURE and any(len(word) >= _LONG for word in text.split()):
         for match in _RUN.finditer(text):
-            is_path = match["device"] or ("/" in match[0] and all(map(_WORD.fullmatch, match[0].split("/"))))
+            is_path = match["device"] or ("/" in match[0] and all(map(_WORD.fullmatch, re.split(r"[/_-]", match[0]))))
             if not is_path and re.search(r"[a-z]", match[0]) and re.search(r"[A-Z]", match[0]) and re.search(r"\d", match[0]):
                 yield match
 

@@ -12,6 +12,7 @@ from portkey_migrate.apps.workloads.members import Workload, claims_of, replicat
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import App, Plan, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, DISK, EXPORT, LEFT_BEHIND, OPERATOR, REBIND, REMOUNT, REPLICATE, VolumeSettings, way_of_folder
@@ -26,6 +27,7 @@ from portkey_migrate.inspection.assignment.reading import refuse
 from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS, data_folders, folders_left_behind, only_node
 from portkey_migrate.inspection.storage.nfs import is_smb, overlap, share_of, shares_of_pod
 from portkey_migrate.inspection.storage.ways import HOST_PATH, NFS, SMB, Ways, rbd_image_of, storage_of, way_without_copy
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 # ---- where the Pods of K3s keep data ----
 
@@ -121,7 +123,8 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
         if folders:
             refuse(app, f"its method keeps no data, so {folders[0].folder} would not move", FileEdit(to_copy="phases/apps.yaml: method: handover"))
         return {}
-    mounted = ((workload.namespace, claim) for workload in workloads for claim in claims_of(workload))
+    mounted = [(workload.namespace, claim) for workload in workloads for claim in claims_of(workload)]
+    _refuse_mounted_claims_without_a_volume(app, [ObjectKey(CLAIM, *claim) for claim in mounted], assignment, context)
     replicated = replicated_claims(assignment.apps[app.name].workloads, assignment)
     owned = (claim for claim in assignment.apps[app.name].claims if claim not in replicated)
     claims = list(dict.fromkeys([*mounted, *((claim.namespace, claim.name) for claim in owned)]))
@@ -145,6 +148,22 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
         "databases": read_databases(app, workloads),
         "backups": tuple(backup for claim in claims for backup in _backups(app, claim, names, backups)),
     }
+
+
+def _refuse_mounted_claims_without_a_volume(app: App, mounted: Sequence[ObjectKey], assignment: Assignment, context: Context) -> None:
+    """`leave-behind` of such a claim would not help, because the workload that mounts it could not start."""
+    pending = [claim for claim in mounted if value_at(assignment.objects.get(claim), "status.phase") == "Pending"]
+    if pending:
+        claim = pending[0]
+        why = KUBECTL.line(context, "source", claim.namespace, "describe", f"pvc/{claim.name}")
+        objects = [key.as_in_plans for key in (*assignment.apps[app.name].workloads, *assignment.apps[app.name].routes, *pending)]
+        fix = [
+            Fix("start the app once, so that the PVC gets a volume. This shows what it waits for", why),
+            FileEdit("or, if Talos does not need this app, add to phases/migration.yaml:"),
+            *lines_to_leave(context.plan, {"objects": objects}),
+            Fix("then", "migrate init --replan"),
+        ]
+        refuse(app, f"claim {claim.namespace}/{claim.name} is Pending, not Bound", fix, check="claim-is-bound")
 
 
 def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, copies: bool) -> Volume:

@@ -60,7 +60,7 @@ def test_order_in_which_talos_has_no_machine_for_an_image_cannot_finish(load):
     home = load("boards")
     home.init()
     build_images_for(home, "arm64")
-    assert "let `migrate init --replan` write another order" in fix_of(home, "plan-can-finish")
+    assert "plan again: migrate init --replan\n" in fix_of(home, "plan-can-finish")
     home.edit("phases/migration.yaml", f"edition: {NEWEST_EDITION}", "edition: 2")
     assert blocks(home) == set()
 

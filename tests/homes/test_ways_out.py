@@ -8,7 +8,7 @@ from portkey_migrate.apps.platform.copy.checks import how_to_open_gate
 from tests.homes.following import follow
 from tests.homes.machines import agent
 from tests.homes.random_homes import APPS, LOCAL_PATH
-from tests.homes.remedies import blocks, fix_of
+from tests.homes.remedies import blocks, fix_of, pods_of
 from tests.support.manifests import claim, manifest, website, workload
 
 MACHINES = ("attic", "cellar", "porch")
@@ -138,3 +138,26 @@ def test_control_plane_in_another_network_is_told_to_become_a_worker(load):
     home.init(all_at_once=True, decides=False)
     home.decide(vip="198.51.100.9")
     assert "Give a node in another network `becomes: worker`" in fix_of(home, "network-fits-talos")
+
+
+def test_stopped_app_whose_claim_never_got_a_volume_can_be_left_behind(load):
+    pending = manifest("PersistentVolumeClaim/shop/data", {"resources": {"requests": {"storage": "1Gi"}}}, status={"phase": "Pending"})
+    home = load("three-machines", "pantry", SHOP, pending, *website("shop", "shop", claims=["data"], spec={"replicas": 0}))
+    home.init()
+    start, _, without = fix_of(home, "claim-is-bound", "app", "shop").partition("\n")
+    assert start.endswith("-n shop describe pvc/data")
+    assert follow(home, without)
+    assert ([*home.plan.apps], blocks(home)) == (["pantry"], set())
+
+
+def test_path_of_a_share_is_no_secret(load):
+    def with_share(name, path):
+        volume = {"name": "files", "nfs": {"server": "192.0.2.5", "path": path}}
+        found = workload(f"Deployment/{name}/{name}", pods={"volumes": [volume]})
+        pods_of(found)["containers"][0]["volumeMounts"] = [{"name": "files", "mountPath": "/files"}]
+        return manifest(f"Namespace//{name}"), found
+
+    share = "/mnt/HD/HD_b2/USB3/our_home_cluster/backups"
+    home = load("three-machines", *with_share("saver", share), *with_share("browser", "/mnt/HD"))
+    home.init()
+    assert share in home.read("phases/apps.yaml")

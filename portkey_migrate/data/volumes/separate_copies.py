@@ -169,6 +169,7 @@ def way_to_one_copy(own: Access, others: Sequence[Access], members: Collection[s
     mount = {CLAIMS: outer.what, HOST_PATHS: f"the hostPath {outer.name}"}.get(outer.key, f"one claim for {outer.name}")
     first = f"bring its users into namespace {outer.namespace}, and " if has_several_namespaces else ""
     steps = [f"on K3s, {first}let all of them mount only {mount}, with a subPath for a folder in it", one_app]
+    steps += ["delete the other apps from that file and from their phases, and leave their old claims behind"] if one_app else []
     return f"{'. Then, '.join(filter(None, steps))} (docs/reference/volumes.md#two-ways-to-one-folder)"
 
 

@@ -121,7 +121,7 @@ class Fates:
             if fate is _MOVES and key.kind != "Namespace" and (late := sorted(set(waiting).intersection(apps))):
                 return f"it deploys objects of {late[0]}, which is not committed"
             if not fate.suits_git or not fate.way:
-                return f"it deploys objects that stay on K3s ({fate.reason})"
+                return f"it deploys objects that stay on K3s, as {fate.reason}"
         return ""
 
     # ---- what is not copied, whatever its content ----

@@ -58,8 +58,9 @@ def _lost_flags(context: Context, machines: Sequence[Node], on_k3s: _Nodes) -> I
         can_be_written |= not machine.config and any(flag in missing for flag in flags.carried(needed))
         lost += missing
     replan = [Fix("if nothing has moved yet, this writes the safe ones", "migrate init --replan")] if can_be_written else []
+    fix = [*replan, *_patch_for(lost)]
     for option, of_option in grouped((flag.program.option, flag) for flag in lost).items():
-        yield _report(context, option, f"Talos does not get {described(of_option)}", [*replan, *_patch_for(of_option)])
+        yield _report(context, option, f"Talos does not get {described(of_option)}", fix)
 
 
 def _patch_for(lost: Sequence[Flag]) -> Iterator[Fix]:

@@ -58,6 +58,12 @@ def test_controllers_of_flux_are_not_named_as_left_on_k3s():
     assert [*folder_of(flux_home(beside_notes=[controller])).notes] == ["HelmRelease that Git deploys only on K3s"]
 
 
+def test_kustomizations_that_stop_pruning_are_named():
+    (advice,) = folder_of(flux_home()).advice
+    assert "`prune: false`" in advice
+    assert advice.endswith(": settings")
+
+
 def test_what_git_deploys_only_on_k3s_is_named():
     assert folder_of(flux_home()).notes == {"HelmRelease that Git deploys only on K3s": ["cilium", "upgrades"]}
 

@@ -73,8 +73,13 @@ class FluxFolder:
             self._notes(),
             (*filter(None, [self._source]), *needs_of([of_k3s.key, *self.moving, *releases], self._assignment), *with_inline),
             of_the_owner,
-            advice=advice_on_inline_settings(self._request.checkout, self._url or "") if with_inline else (),
+            advice=(*(advice_on_inline_settings(self._request.checkout, self._url or "") if with_inline else ()), *self._about_pruning()),
         )
+
+    def _about_pruning(self) -> list[str]:
+        names = [key.name for key, moving in self.moving.items() if value_at(moving.manifest, "spec.prune") and not moving.runs_apps]
+        reason = "so that clearing the directory of K3s deletes nothing. Turn it on again after that"
+        return [f"On Talos, these Kustomizations get `prune: false`, {reason}: {', '.join(names)}"] if names else []
 
     def spec_of(self, moving: OnTalos) -> dict[str, Any]:
         """All that a Kustomization has on Talos. One without apps does not prune: the operator will clear its folder when K3s is gone."""

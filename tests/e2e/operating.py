@@ -18,6 +18,7 @@ from tests.e2e.site.network import SYSTEM_PATH, run
 from tests.e2e.site.waiting import Repeated
 
 PLAN_NAME = "home"
+SHORTENED = re.compile(r"^More: migrate (\w+ -o wide)", re.MULTILINE)
 QUESTION_END = re.compile(r"(\[y/N\]|to\s+confirm:|copies of the journal:|The same again:) ?$")
 
 
@@ -90,6 +91,9 @@ class Operator:
                 os.close(terminal)
         with process:
             assert status in (process.wait(), None), f"`migrate {command}` exited with {process.returncode}:\n{output[-3000:]}"
+        if more := SHORTENED.search(output):  # the operator reads the rest too
+            with self.start(more[1], stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as in_full:
+                output += "".join(_echoed(in_full.stdout))
         self.last_output = output
         self.after_command(command)
         return " ".join(word for word in output.split() if word != "\\")  # a long command is printed in several lines

@@ -26,7 +26,7 @@ def test_relay_leaves_the_services_of_an_app_whose_start_outlasts_the_wait(tmp_p
             assert "not counted: the lab" in " ".join(operator.run_command(command).out.split())
     assert "✔ scale-up:target" not in said
     assert "✔ undo-stand-by-relay:target" in said
-    assert "That is over connection-wait (30s): requests may have failed" in said
+    assert "That is over connection-wait (1m): requests may have failed" in said
 
 
 def seconds_from_the_switch_to_the_count(move, switch):

@@ -52,7 +52,7 @@ def complete_a_plan_of_an_earlier_release(case):
     file.write_text(yaml.safe_dump({**of_init, "apps": {name: of_init["apps"][name] for name in ("music", "todo")}}))
     with_routes = phase.read_text()
     case.edit(phase.name, {"do": [{"task": "no-routes", "ask": "Go on?"}]})
-    printed = case.start("preflight", stdout=subprocess.PIPE, stderr=subprocess.STDOUT).communicate()[0]
+    printed = case.start("preflight -o wide", stdout=subprocess.PIPE, stderr=subprocess.STDOUT).communicate()[0]
     lines = re.search(r"(?m)^( *)apps:\n(\1  .*\n)+", printed)
     assert lines, printed
     case.edit("apps.yaml", yaml.safe_load(textwrap.dedent(lines[0])))

@@ -46,7 +46,8 @@ def test_claim_for_one_pod_and_app_that_allows_no_other_folder(case):
     on_k3s = case.source.volume_folder("queue", "queue")
     os.mknod(on_k3s / "socket", 0o140600)
 
-    assert "'socket' is a socket" in case.migrate("advance app queue --to protected -y")
+    case.migrate("advance app queue --to protected -y")
+    assert not (case.target.volume_folder("queue", "queue") / "socket").exists()  # its program creates it again
     said = case.migrate("rollback app queue -y")
     assert said.partition(" To move it to Talos:")[0].endswith("K3s serves the users of queue.")
     assert case.served_by("http://queue.home.arpa/") == "attic"

@@ -23,6 +23,8 @@ def follow(home, remedy):
 
 def _follow_one(home, text):
     commands = [shlex.split(found[1]) for line in text.splitlines() if (found := _COMMAND.search(line))]
+    for command in (command for command in commands if command[0] == "kubectl"):
+        _kubectl(home, command[1:])
     text = text.partition("\nthen: ")[0]
     if found := _BELOW_AN_APP.search(text):
         _insert(home, "apps", f"  {found[1]}:", [f"    {found[2]}"])
@@ -30,8 +32,8 @@ def _follow_one(home, text):
         _set_selector(home, found[1], yaml.safe_load(found[2]))
     elif found := re.search(r"(.*)phases/migration\.yaml:\n((?:.+\n?)+)", text):
         _add_to_the_plan(home, found[1], found[2].splitlines())
-    for program, *words in commands:
-        (_kubectl if program == "kubectl" else _migrate)(home, words)
+    for command in (command for command in commands if command[0] == "migrate"):  # these read what the other lines have changed
+        _migrate(home, command[1:])
     return bool(commands or found)
 
 

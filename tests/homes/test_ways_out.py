@@ -4,6 +4,8 @@ import json
 import re
 from itertools import chain
 
+import pytest
+
 from portkey_migrate.apps.platform.copy.checks import how_to_open_gate
 from tests.homes.following import follow
 from tests.homes.machines import agent
@@ -161,3 +163,18 @@ def test_path_of_a_share_is_no_secret(load):
     home = load("three-machines", *with_share("saver", share), *with_share("browser", "/mnt/HD"))
     home.init()
     assert share in home.read("phases/apps.yaml")
+
+
+def test_claim_of_no_app_gets_one_block_with_one_remedy(load):
+    home = load("three-machines", "pantry", manifest("Namespace//old"), *APPS["unused-claim"]("old", "cellar"))
+    home.init()
+    assert blocks(home) == {"data-on-machines-is-in-the-plan"}
+    assert follow(home, fix_of(home, "data-on-machines-is-in-the-plan"))
+    assert blocks(home) == set()
+
+
+@pytest.mark.parametrize("all_at_once", [False, True])
+def test_users_are_promised_no_downtime_only_in_a_rolling_migration(load, all_at_once):
+    home = load("three-machines", "pantry")
+    home.init(all_at_once=all_at_once)
+    assert ("No downtime." in home.read("phases/apps.yaml")) != all_at_once

@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 from portkey_migrate.core.model import App, Plan
 from portkey_migrate.data.discovery import list_mounts
-from portkey_migrate.inspection.assignment.assignment import Assignment, assign, propose
+from portkey_migrate.inspection.assignment.assignment import Assignment, assign, objects_named, propose
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.inspection.assignment.selection import selectors_by_name
 from portkey_migrate.planning.k3s.apps import describe_apps
 from portkey_migrate.planning.order.search import Search
 
@@ -31,22 +32,28 @@ class Answers:
     choices: Choices
 
     def assignment(self, cluster: ClusterObjects) -> Assignment:
-        """The owner's apps, and those that `init` finds beside them. An app that selects nothing any more is left out."""
+        """The owner's apps, and those that `init` finds beside them. An app that selects nothing, or only what is left behind, is left out."""
         proposed = propose(cluster)
         leaves_objects = self.plan.leave_behind or any(app.objects_left_behind for app in self.plan.apps.values())
         if not (self.choices.own_apps or self.choices.removed_apps or leaves_objects):
             return proposed
         planned = assign(cluster, self.plan)
+        # `select` wins over `leave-behind`, so it must not name these again.
+        left = set(objects_named(proposed.index, self.plan.leave_behind.get("objects", ())))
         apps = {}
         for found in describe_apps(proposed, list_mounts(proposed, None), self.plan.source.products.get("gitops", "")):
-            places = [planned.places[key].assignment for key in found.workloads or proposed.apps[found.name].named]
+            keys = set(found.workloads or proposed.apps[found.name].named)
+            if keys <= left:
+                continue
+            select = selectors_by_name(keys - left) if keys & left else found.select
+            places = [planned.places[key].assignment for key in keys]
             if found.name in self.plan.apps:
-                apps[found.name] = replace(self.plan.apps[found.name], select=found.select)
+                apps[found.name] = replace(self.plan.apps[found.name], select=select)
             elif found.name not in self.choices.removed_apps and not {"app", "shared", "left-behind"}.intersection(places):
-                apps[found.name] = App(found.name, "", (), 0, 0, select=found.select)
+                apps[found.name] = App(found.name, "", (), 0, 0, select=select)
         apps |= {name: app for name, app in self.plan.apps.items() if name in self.choices.own_apps}
         assignment = assign(cluster, replace(self.plan, apps=apps))
-        present = {name: app for name, app in apps.items() if assignment.apps[name].workloads or assignment.apps[name].named}
+        present = {name: app for name, app in apps.items() if not left.issuperset(assignment.apps[name].workloads or assignment.apps[name].named)}
         return assignment if present == apps else assign(cluster, replace(self.plan, apps=present))
 
     def search(self, search: Search) -> Search:

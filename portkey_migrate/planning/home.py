@@ -285,9 +285,11 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
         yield f"The plan is made without the objects of these kinds, which could not be listed: {', '.join(unread)}."
 
 
-def unaccounted(home: Home) -> Iterator[str]:
-    """What would end with K3s, and blocks that end until the owner decides on it."""
-    if lost := sorted({data.what for data in home.data_without_app}):
+def unaccounted(home: Home, of_traefik: Collection[Data]) -> Iterator[str]:
+    """What would end with K3s, and blocks that end until the owner decides on it. `of_traefik`: a task copies its certificates."""
+    if stores := sorted({data.what for data in of_traefik}):
+        yield f"A task copies Traefik's certificates. Name its volume in `leave-behind`, unless it holds other data: {', '.join(stores)}."
+    if lost := sorted({data.what for data in home.data_without_app if data not in of_traefik}):
         yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {', '.join(lost)}."
     keys = home.assignment.unaccounted()
     named = {data.name for data in home.data_without_app}

@@ -23,6 +23,7 @@ def follow(home, remedy):
 
 def _follow_one(home, text):
     commands = [shlex.split(found[1]) for line in text.splitlines() if (found := _COMMAND.search(line))]
+    commands = [command for command in commands if "describe" not in command]  # it only shows what the owner would have to mend
     for command in (command for command in commands if command[0] == "kubectl"):
         _kubectl(home, command[1:])
     text = text.partition("\nthen: ")[0]

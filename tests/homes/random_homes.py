@@ -48,6 +48,12 @@ def _route_to_a_node(name):
     ]
 
 
+def _stopped_with_a_pending_claim(name):
+    """In the namespace `default`, the plan selects it by its name."""
+    pending = manifest(f"PersistentVolumeClaim/default/{name}", {"resources": {"requests": {"storage": "1Gi"}}}, status={"phase": "Pending"})
+    return [pending, *website("default", name, claims=[name], spec={"replicas": 0})]
+
+
 #: Each gets the name of an app, and a machine.
 APPS = {
     "plain": lambda name, _: website(name, name),
@@ -64,6 +70,7 @@ APPS = {
     "bare-pod": lambda name, machine: [workload(f"Pod/{name}/{name}", pods={"nodeName": machine})],
     "operator": lambda name, _: _of_an_operator(name, {"instances": 1}),
     "route-to-a-node": lambda name, _: _route_to_a_node(name),
+    "pending-claim": lambda name, _: _stopped_with_a_pending_claim(name),
     "host-network": lambda name, _: website(name, name, pods={"hostNetwork": True}),
 }
 

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from tests.support.loaded_home import fresh_talos
-from tests.support.manifests import manifest, of_release, workload
+from tests.support.manifests import claim, manifest, of_release, workload
 from tests.support.two_clusters import balanced
 
 METALLB = ("three-machines", "ingress-with-metallb")
@@ -96,6 +96,13 @@ def test_certificates_are_copied_directly_after_traefik(load, all_at_once):
     home = load(*METALLB, release, traefik_with_a_resolver(**of_release("kube-system", "traefik")))
     assert "resolvers" not in home.init(all_at_once=all_at_once)
     assert home.order[home.order.index("task/copy-platform") + 1] == "task/copy-traefik-certificates"
+
+
+def test_volume_with_the_copied_certificates_is_not_called_lost(load):
+    home = load(*METALLB, *claim("kube-system", "acme"), traefik_with_a_resolver(claims=["acme"]))
+    screen = home.init()
+    assert "A task copies Traefik's certificates. Name its volume in `leave-behind`" in screen
+    assert "No app takes this data" not in screen
 
 
 def test_resolver_that_talos_will_lack_is_named(load):

@@ -13,6 +13,7 @@ from tests.homes.random_homes import APPS, LOCAL_PATH
 from tests.homes.remedies import blocks, fix_of, pods_of
 from tests.support.manifests import claim, manifest, website, workload
 
+APPS_FILE = "phases/apps.yaml"
 MACHINES = ("attic", "cellar", "porch")
 SHOP = manifest("Namespace//shop")
 CLUSTER = manifest("Cluster.postgresql.cnpg.io/shop/shop", {"instances": 1})
@@ -139,17 +140,32 @@ def test_control_plane_in_another_network_is_told_to_become_a_worker(load):
     home = load("three-machines")
     home.init(all_at_once=True, decides=False)
     home.decide(vip="198.51.100.9")
-    assert "Give a node in another network `becomes: worker`" in fix_of(home, "network-fits-talos")
+    assert "give any other node `becomes: worker`" in next(found["why"] for found in home.preflight() if found["check"] == "network-fits-talos")
 
 
-def test_stopped_app_whose_claim_never_got_a_volume_can_be_left_behind(load):
-    pending = manifest("PersistentVolumeClaim/shop/data", {"resources": {"requests": {"storage": "1Gi"}}}, status={"phase": "Pending"})
-    home = load("three-machines", "pantry", SHOP, pending, *website("shop", "shop", claims=["data"], spec={"replicas": 0}))
+@pytest.mark.parametrize("namespace", ["shop", "default"])
+@pytest.mark.parametrize("own_select", [False, True])
+def test_stopped_app_whose_claim_never_got_a_volume_can_be_left_behind(load, namespace, own_select):
+    """In `default`, `init` selects the app by its name, which wins over `leave-behind`."""
+    pending = manifest(f"PersistentVolumeClaim/{namespace}/data", {"resources": {"requests": {"storage": "1Gi"}}}, status={"phase": "Pending"})
+    home = load("three-machines", "pantry", SHOP, pending, *website(namespace, "shop", claims=["data"], spec={"replicas": 0}))
     home.init()
+    if own_select:
+        (home.folder / APPS_FILE).write_text(re.sub(r"    select:.*\n", "", home.read(APPS_FILE)))
+        home.edit(APPS_FILE, '    tell: "Shop', f'    select: [{{namespace: {namespace}, names: [Deployment/shop]}}]\n    tell: "Shop')
     start, _, without = fix_of(home, "claim-is-bound", "app", "shop").partition("\n")
-    assert start.endswith("-n shop describe pvc/data")
+    assert start.endswith(f"-n {namespace} describe pvc/data")
     assert follow(home, without)
     assert ([*home.plan.apps], blocks(home)) == (["pantry"], set())
+
+
+def test_workload_that_is_left_behind_leaves_the_select_of_its_app(load):
+    job = workload("CronJob/default/shop-backup", claims=["data"], spec={"schedule": "0 3 * * *"})
+    home = load("three-machines", *claim("default", "data"), *website("default", "shop", claims=["data"]), job)
+    home.init()
+    assert "shop-backup" in home.read(APPS_FILE)
+    assert follow(home, "add to phases/migration.yaml:\nleave-behind: {objects: [CronJob/default/shop-backup]}\nthen: migrate init --replan")
+    assert [selector.names for selector in home.plan.apps["shop"].select] == [("shop",)]
 
 
 def test_path_of_a_share_is_no_secret(load):

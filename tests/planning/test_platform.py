@@ -5,6 +5,7 @@ import pytest
 from portkey_migrate.apps.platform.carried import release_overrides
 from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.known_products import PRODUCTS
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.planning.files.files import files
 from portkey_migrate.planning.home import Home
@@ -185,6 +186,13 @@ def test_chart_from_the_repository_of_its_maker_keeps_its_inline_values(plan_of)
     objects = [application, *local_path(**{"argocd.argoproj.io/instance": "disks"})]
     plan = plan_of(home_with(objects, {"disks": ChartValues({"storageClass": {"reclaimPolicy": "Retain"}})}))
     assert [*installation(plan, "local-path-provisioner").values_of("--values")] == ["k3s:Application/argocd/disks"]
+
+
+def test_git_tag_of_a_maker_is_not_taken_for_a_version_of_the_published_chart(plan_of):
+    application = manifest("Application/argocd/disks", {"source": {"repoURL": "https://git.example/maker", "path": "chart/local-path-provisioner"}})
+    objects = [application, *local_path(**{"argocd.argoproj.io/instance": "disks", "helm.sh/chart": "local-path-provisioner-v0.0.34"})]
+    plan = plan_of(home_with(objects, {"disks": ChartValues({"storageClass": {"reclaimPolicy": "Retain"}})}))
+    assert [*installation(plan, "local-path-provisioner").values_of("--version")] == [PRODUCTS["local-path-provisioner"].versions.proposed]
 
 
 def test_each_setting_is_copied_or_named_with_its_reason(plan_of):

@@ -47,7 +47,7 @@ from portkey_migrate.planning.home import Home, changes, summary, unaccounted, w
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.planning.order.obstacles import about_groups, obstacles_of
 from portkey_migrate.planning.order.order import SOAK
-from portkey_migrate.planning.platform import copied, doubts
+from portkey_migrate.planning.platform import copied, doubts, ingress
 from portkey_migrate.planning.talos import schematics
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
@@ -281,7 +281,8 @@ def obstacles(home: Home, connections: Connections) -> list[Obstacle]:
 
 def _demands(home: Home) -> list[str]:
     commits = (f"A commit is needed: {commit.change}." for commit in needed_commits(home))
-    return [*_limits_of_the_strategy(home), *work_for_the_owner(home), *refusals(home), *unaccounted(home), *commits]
+    without_app = unaccounted(home, ingress.data_with_copied_certificates(home))
+    return [*_limits_of_the_strategy(home), *work_for_the_owner(home), *refusals(home), *without_app, *commits]
 
 
 def _warnings(home: Home) -> list[str]:

@@ -63,10 +63,11 @@ def address_problems(plan: Plan, node: Node, address: str) -> Iterator[str]:
         elif own is not None and own.network.overlaps(network):
             yield f"the network of {key}, {network}, overlaps the network {own.network} of {node.name}"
     if own is not None and own.network.num_addresses > 1:
-        local = {"the gateway": settings.gateway, "the virtual address": vip if node.becomes == "controlplane" else ""}
-        for what, other in local.items():
-            if other and ip_address(other) not in own.network:
-                yield f"{what} {other} is not in the network {own.network} of {node.name}"
+        outside = f"is not in the network {own.network} of {node.name}"
+        if settings.gateway and ip_address(settings.gateway) not in own.network:
+            yield f"the gateway {settings.gateway} {outside}"
+        if vip and node.becomes == "controlplane" and ip_address(vip) not in own.network:
+            yield f"the virtual address {vip} {outside}. Choose one in the LAN of the control plane, and give any other node `becomes: worker`"
 
 
 def host_name(node: Node) -> str:

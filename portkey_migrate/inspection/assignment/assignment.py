@@ -264,8 +264,14 @@ def assign(objects: ClusterObjects, plan: Plan, recorded: Mapping[str, Iterable[
 
 
 def _left_behind(index: ObjectIndex, plan: Plan) -> Iterator[ObjectKey]:
-    """The objects that the plan names. A name without an object is no error: it may have been deleted since."""
-    for text in (*plan.leave_behind.get("objects", ()), *(text for app in plan.apps.values() for text in app.objects_left_behind)):
+    yield from objects_named(index, plan.leave_behind.get("objects", ()))
+    for app in plan.apps.values():
+        yield from objects_named(index, app.objects_left_behind)
+
+
+def objects_named(index: ObjectIndex, texts: Iterable[str]) -> Iterator[ObjectKey]:
+    """The objects that a list of the plan names. A name without an object is no error: it may have been deleted since."""
+    for text in texts:
         kind, _, rest = text.partition("/")
         namespace, _, name = rest.rpartition("/")
         if key := index.find(kind, namespace, name):

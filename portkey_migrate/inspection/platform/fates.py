@@ -346,7 +346,7 @@ def named_in_copies(tasks: Iterable[Task]) -> set[ObjectKey]:
 def _of_component(component: Component) -> Fate:
     fates = {
         Way.OWN: Fate("replaced", f"Talos has its own {component.name}"),
-        Way.ABSENT: Fate("stays", f"the plan does not install {component.name} on Talos"),
+        Way.ABSENT: Fate("stays", f"`migrate` does not copy {component.name}"),
         Way.LEFT: Fate("stays", f"the plan leaves {component.name}"),
         Way.UNDECIDED: Fate("", f"the plan neither carries nor leaves {component.name}"),
     }

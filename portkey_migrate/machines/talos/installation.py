@@ -60,8 +60,6 @@ NAME_A_TIME_SERVER = file_lines(
     "# in a file that `target.machines.patches` lists:", "apiVersion: v1alpha1", "kind: TimeSyncConfig", "ntp: {servers: [ADDRESS]}"
 )
 
-_ONE_LAN = "All control plane nodes have to be in one LAN with the `vip`. Give a node in another network `becomes: worker`"
-
 
 def of_each_machine(judge: Callable[[Context, Node, str, Hardware], Iterator[CheckResult]]) -> CheckFunction:
     """The check has the worst of the results that `judge` yields for each node, its address and its hardware."""
@@ -155,7 +153,7 @@ def network_fits_talos(context: Context, node: Node, address: str, hardware: Har
     yield from links.lost_links(context, node, address, hardware)
     yield from _cards(context.plan, node, address, hardware)
     for problem in address_problems(context.plan, node, network.with_prefix(hardware, address) or address):
-        yield block(problem, ["correct it in phases/migration.yaml", *([_ONE_LAN] if node.becomes == "controlplane" else [])])
+        yield block(problem, "correct it in phases/migration.yaml")
     yield from _name_server(context, node, address)
 
 

@@ -106,7 +106,8 @@ def migration(home: Home) -> str:
             *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
         ]
     lines += [*_node_names(home), *relocations.decision_lines(home), *_components(home), *_leave_behind(home), *_not_copied(home)]
-    missing = [*unaccounted(home), *left_out(home, carried_settings(copied.planned_tasks(home))), *doubts.of_platform(home)]
+    without_app = unaccounted(home, ingress.data_with_copied_certificates(home))
+    missing = [*without_app, *left_out(home, carried_settings(copied.planned_tasks(home))), *doubts.of_platform(home)]
     missing += [*ingress.doubts(home), *schematics.doubts(home), *machine_patches.doubts(home)]
     if missing:
         lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.inspection.assignment.objects import ObjectIndex
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectIndex
+from portkey_migrate.inspection.nodes.machine_data import Data
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.platform import charts, copied, talos_pools
 from portkey_migrate.traffic.acme.resolvers import WORKLOADS, Traefik, counterpart, traefiks_among
@@ -25,6 +26,17 @@ def _is_continued(traefik: Traefik, home: Home) -> bool:
 def carries_certificates(home: Home) -> bool:
     found = _traefiks(home.assignment.index)
     return bool(found) and all(_is_continued(traefik, home) for traefik in found)
+
+
+def data_with_copied_certificates(home: Home) -> list[Data]:
+    """The volumes of each Traefik whose certificates the plan copies."""
+    found: list[Data] = []
+    for traefik in _traefiks(home.assignment.index) if carries_certificates(home) else ():
+        workload = traefik.workload
+        claims = [f"{key.namespace}/{key.name}" for key in home.assignment.companions_of(workload) if key.kind == CLAIM]
+        user = f"{workload.kind} {workload.namespace}/{workload.name}"
+        found += (data for data in home.data_without_app if data.name in claims or data.user == user)
+    return found
 
 
 def doubts(home: Home) -> Iterator[str]:

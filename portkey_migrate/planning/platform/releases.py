@@ -170,6 +170,9 @@ def _of_application(release: Release, source: Object, home: Home) -> Iterator[Re
     if not _has_readable_chart(source, home):
         is_of_its_maker = posixpath.basename(_folder_of(source)) == release.chart and release.values and not _files_of(source)
         if is_of_its_maker and release.repository:  # the same chart is published, and the Application has all values
+            proposed, _, program = release.component.versions
+            if program:  # the published chart has numbers of its own, which are not the tags of Git
+                release = replace(release, version=proposed, program=program)
             yield replace(release, name=value_at(source, "helm.releaseName") or release.name, folder="")
         return
     chart = source.get("chart", "")

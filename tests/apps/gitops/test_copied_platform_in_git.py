@@ -83,7 +83,7 @@ def test_application_with_the_route_of_an_app_waits_for_that_app():
     ("home", "terms", "reason"),
     [
         (deploying("edge", TRAEFIK), {"left": ["traefik"]}, "the plan leaves traefik"),
-        (deploying("edge", workload("DaemonSet/edge/kured", image="ghcr.io/kubereboot/kured:1")), {}, "does not install kured on Talos"),
+        (deploying("edge", workload("DaemonSet/edge/kured", image="ghcr.io/kubereboot/kured:1")), {}, "`migrate` does not copy kured"),
         (deploying("edge", TRAEFIK), {"on_talos": ClusterObjects.from_manifests([TRAEFIK])}, "Talos has its own traefik"),
         (deploying("edge", TRAEFIK, argocd.application("wiki")), {}, "it deploys Application wiki, which could start apps"),
         (deploying("edge", TRAEFIK, manifest("ConfigMap/edge/deleted"))[:-1], {}, "it deploys ConfigMap deleted, which K3s lacks"),

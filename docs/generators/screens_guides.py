@@ -12,6 +12,7 @@ from tests.support.homes import answer
 
 NamedScreens = Iterator[tuple[str, list[str]]]
 _INVALID_PLAN = 2
+_REFUSED = 3
 
 
 def try_it(shell: Shell) -> NamedScreens:
@@ -20,6 +21,7 @@ def try_it(shell: Shell) -> NamedScreens:
     shell.type("mkdir playground && cd playground")
     _start_lab(shell, "attic")
     yield "try-init", shell.type("migrate init")
+    yield "try-early-rollback", shell.type("migrate rollback app notes")
     yield "try-prepare", shell.type("migrate advance app notes")
     yield "try-move", shell.type("migrate advance app notes")
     shell.type("migrate lab wait 1h")
@@ -27,13 +29,15 @@ def try_it(shell: Shell) -> NamedScreens:
     shell.type("migrate advance app photos")
     shell.type("migrate lab break target-never-ready app photos")
     yield "try-failure", shell.type("migrate advance app photos", ROLLED_BACK)
+    yield "try-history", shell.type("migrate history app photos")
+    yield "try-other-terminal", shell.type("env -u PORTKEY_MIGRATE_LAB -u PORTKEY_MIGRATE_STATE migrate status")
     yield "try-verdict", shell.type("migrate lab verdict")
     shell.type("migrate lab down")
     shell.type("unset PORTKEY_MIGRATE_LAB PORTKEY_MIGRATE_STATE")
 
 
 def three_machines(shell: Shell) -> NamedScreens:
-    """A whole migration, with one rollback."""
+    """A whole migration, with one rollback and the mistakes after which the advice has to stay right."""
     shell.type("mkdir home && cd home")
     _start_lab(shell, "shelf")
     yield "init", shell.type("migrate init")
@@ -46,11 +50,14 @@ def three_machines(shell: Shell) -> NamedScreens:
     yield "free-machine", _part(screen, "", _closed("0-ready"))
     yield "convert-machine", _part(screen, _closed("0-ready"), _closed("1-bootstrap-talos"))
     yield "move-app", _part(screen, "recipes is ready to move, and still runs on K3s (state: prepared).")
-    shell.type("migrate rollback app recipes")
+    yield "early-command", shell.type("migrate advance node pc1", _REFUSED)
+    yield "status-after-early-command", shell.type("migrate status")
+    yield "rollback-app", shell.type("migrate rollback app recipes")
     shell.type("migrate advance app recipes")
     shell.type("migrate lab wait 48h")
     yield "commit-app", _part(shell.type("migrate advance"), "", _closed("3-first-app"))
     yield "status", shell.type("migrate status")
+    yield "report", shell.type("migrate report")
     shell.type("migrate lab wait 48h")
     shell.type("migrate advance")
     shell.type("migrate git")
@@ -58,10 +65,15 @@ def three_machines(shell: Shell) -> NamedScreens:
     screen = shell.type("migrate advance")
     yield "end-of-k3s", _part(screen, "", _closed("5-end-of-k3s"))
     yield "return-volumes", _part(screen, _closed("5-end-of-k3s"))
+    yield "impossible-rollback", shell.type("migrate rollback app notes", _REFUSED)
+    shell.type("migrate rollback task notes-back-to-pc2")
+    yield "status-after-task-rollback", shell.type("migrate status")
+    yield "task-again", shell.type("migrate advance")
     yield "finish", shell.type("migrate finish --dry-run")
     shell.type("migrate finish")
     yield "guard", shell.type("migrate guard")
-    shell.type("migrate lab verdict")
+    yield "verdict", shell.type("migrate lab verdict")
+    yield "closing-report", shell.type("cat state/lab/*/closing-report.md")
 
 
 def proxmox(shell: Shell) -> NamedScreens:

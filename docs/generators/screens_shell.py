@@ -15,6 +15,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from docs.generators.terminal_output import final_lines
+from portkey_migrate.commands.cli import manual
 from portkey_migrate.commands.rehearsal.processes import LAB
 
 _SIZE = (24, 80)
@@ -77,7 +78,7 @@ class Shell:
         return [self._without_random_parts(text) for text in lines]
 
     def _without_random_parts(self, text: str) -> str:
-        return _LAB_PORT.sub("…", _LAB_FOLDER.sub("…", text.replace(str(self.home), "~")))
+        return _LAB_PORT.sub("…", _LAB_FOLDER.sub("…", text.replace(str(self.home), "~").replace(str(manual.directory()), "…/docs")))
 
 
 @contextmanager

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -10,7 +11,7 @@ from portkey_migrate.commands.cli import paths, plan_duration
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.status import Report
 from portkey_migrate.core.errors import MigrateError
-from portkey_migrate.journal import guard_file
+from portkey_migrate.journal import guard_file, state_files
 from portkey_migrate.journal.read import load
 
 #: The number of subjects to list. The others are only counted. 200 subjects take 12 ms longer than 40.
@@ -25,7 +26,8 @@ def read(home: str | None, state: str | None, *, utc: bool, only: str = "") -> R
     if snapshot is None:
         return status_page.nothing_begun(relative(state_folder), tz=tz)._replace(seconds_left=plan_duration.load(paths.home_or_here(home)))
     guard = guard_file.load(state_folder)
-    return status_page.build(snapshot, state_folder=relative(state_folder), now=now_of(snapshot), tz=tz, only=only, guard=guard)
+    now = now_of(snapshot, state_folder)
+    return status_page.build(snapshot, state_folder=relative(state_folder), now=now, tz=tz, only=only, guard=guard)
 
 
 def down_apps(home: str | None, state: str | None, *, utc: bool = False) -> dict[str, str]:
@@ -45,9 +47,19 @@ def known_names(home: str | None, state: str | None) -> list[str]:
         return []
 
 
-def now_of(snapshot: Any) -> datetime:
-    """The time by the clock of the journal. In the lab, which has its own clock, it is the newest time in the journal."""
-    return (None if snapshot is None or snapshot.world == "real" else status_page.newest(snapshot)) or datetime.now(UTC)  # noqa: TID251 - only for ages on a screen
+def now_of(snapshot: Any, state_folder: Path) -> datetime:
+    """The time by the clock of the journal. The lab has its own clock, so there it is the newest time that was recorded."""
+    is_lab = snapshot is not None and snapshot.world != "real"
+    times = [status_page.newest(snapshot), _time_after_lab_wait(state_folder)] if is_lab else []
+    return max(filter(None, times), default=None) or datetime.now(UTC)  # noqa: TID251 - only for ages on a screen
+
+
+def _time_after_lab_wait(state_folder: Path) -> datetime | None:
+    """From the record of `rehearsal/lab_sockets.py`, which `status` has no time to import."""
+    try:
+        return datetime.fromtimestamp(json.loads(state_files.read(state_folder / "lab.json"))["now"], UTC)
+    except (OSError, ValueError, LookupError, TypeError, OverflowError):
+        return None
 
 
 def relative(state_folder: Path) -> str:

@@ -9,12 +9,25 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from portkey_migrate.commands.report.drawing.pages import Command, Line
 from portkey_migrate.core.text import as_in_a_plan
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Connections, Session
     from portkey_migrate.core.errors import MigrateError
     from portkey_migrate.moves.control.transitions import Outcome
+
+
+def unused_labs(home: Path) -> list[Line | Command]:
+    """A warning for each lab of this plan, unless this terminal uses one. Its commands would go to the real clusters."""
+    records = [] if os.environ.get("PORTKEY_MIGRATE_LAB") else sorted(home.glob("state/lab/*/lab.json"))
+    lines: list[Line | Command] = []
+    for record in records:
+        from portkey_migrate.commands.rehearsal.lab_sockets import exports_for
+
+        if exports := exports_for(record.parent):
+            lines += [Line("Warning: A lab is running for this plan, but this terminal does not use it."), Command(exports, label="To use it:")]
+    return lines
 
 
 class LabHints(NamedTuple):

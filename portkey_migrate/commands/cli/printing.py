@@ -12,7 +12,7 @@ from portkey_migrate.commands.cli.closed_pipes import write_to_stderr, write_to_
 from portkey_migrate.commands.cli.live_lines import LiveLines
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.layout import fold
-from portkey_migrate.commands.report.drawing.pages import Page, shown
+from portkey_migrate.commands.report.drawing.pages import Command, Lines, Page, shown
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import question_page
 
@@ -42,7 +42,19 @@ def busy_with(title: str) -> None:
 def result(page: Page, fmt: str = "table") -> None:
     """Prints the result of a command on stdout."""
     LIVE.clear()
-    write_to_stdout(formats.render(page, fmt, terminal_of(sys.stdout)))
+    text = formats.render(page, fmt, terminal_of(sys.stdout))
+    write_to_stdout(text)
+    if fmt in ("table", "wide"):
+        _name_files_of_the_manual(text)
+
+
+def _name_files_of_the_manual(text: str) -> None:
+    """Messages have the path in the repository, because plans and journals keep them for other computers."""
+    if "docs/" in text:
+        from portkey_migrate.commands.cli import manual
+
+        for file in manual.files_named_in(text):
+            write_to_stderr(formats.render(Lines([Command(str(file), label="Manual:")]), "table", terminal_of(sys.stderr)))
 
 
 def redraws() -> bool:
@@ -83,7 +95,9 @@ def qr_code(draw: Callable[[bool], Sequence[str]]) -> None:
 def notice(page: Page, *, wide: bool = False) -> None:
     """Prints a message that is not the result, on stderr."""
     LIVE.clear()
-    write_to_stderr(formats.render(page, "wide" if wide else "table", terminal_of(sys.stderr)))
+    text = formats.render(page, "wide" if wide else "table", terminal_of(sys.stderr))
+    write_to_stderr(text)
+    _name_files_of_the_manual(text)
 
 
 def question(text: str) -> None:

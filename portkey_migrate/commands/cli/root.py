@@ -61,6 +61,12 @@ class LazyGroup(click.Group):
                 formatter.write_dl([(verb.ljust(width), summary) for verb, summary in verbs.items()])
         click.Command.format_options(self, ctx, formatter)
 
+    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        from portkey_migrate.commands.cli import manual
+
+        super().format_epilog(ctx, formatter)
+        formatter.write(f"\n  Messages and plans refer to the manual as docs/. It is installed in:\n  {manual.directory()}\n")
+
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[Any]:
         """Pressing Tab imports no verb."""
         from click.shell_completion import CompletionItem

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from portkey_migrate.commands.cli import journal_status, paths, printing, progress_output, signals
-from portkey_migrate.commands.cli.lab_hints import LabHints
+from portkey_migrate.commands.cli.lab_hints import LabHints, unused_labs
 from portkey_migrate.commands.cli.signals import LostTerminal
 from portkey_migrate.commands.cli.subjects import require_known
 from portkey_migrate.commands.report import failures
@@ -112,7 +112,9 @@ class Verb(click.Command):
     def invoke(self, ctx: click.Context) -> Any:
         given = {name: ctx.params.pop(name) for name in SharedOptions._fields if name in ctx.params}
         given["home"] = given["home"] or ctx.find_root().params["home"]  # it can stand before the verb: `migrate -C DIR status`
-        ctx.params["shared"] = SharedOptions(**given)
+        ctx.params["shared"] = shared = SharedOptions(**given)
+        if not shared.state and ctx.command_path.split()[1:2] != ["lab"] and (labs := unused_labs(paths.home_or_here(shared.home))):
+            printing.notice(Lines(labs))
         with printing.busy("" if given.get("events") == "jsonl" else self.busy):
             return super().invoke(ctx)
 

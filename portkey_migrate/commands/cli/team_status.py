@@ -33,10 +33,9 @@ class TeamStatus:
         plan, error = self._plan()
         recorded = str(snapshot.plan.get("timezone", "")) if snapshot is not None else ""
         tz = UTC if self._shared.utc else _zone(plan.timezone if plan is not None else recorded)
-        return team_page.build(
-            snapshot, plan, now=journal_status.now_of(snapshot), state_folder=journal_status.relative(state), tz=tz, plan_error=error,
-            guard=guard_file.load(state),
-        )  # fmt: skip
+        now = journal_status.now_of(snapshot, state)
+        guard = guard_file.load(state)
+        return team_page.build(snapshot, plan, now=now, state_folder=journal_status.relative(state), tz=tz, plan_error=error, guard=guard)
 
     def _plan(self) -> tuple[Plan | None, str]:
         try:

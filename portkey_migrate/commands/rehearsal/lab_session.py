@@ -110,6 +110,8 @@ def ask(action: str, **parameters: Any) -> Any:
 
 def wait(seconds: float) -> str:
     now = ask("advance", seconds=seconds)
+    if state := os.environ.get(STATE):
+        lab_sockets.record_time(Path(state), now)
     return f"It is {datetime.fromtimestamp(now, UTC):%a %Y-%m-%d %H:%M:%S} UTC in the lab"
 
 

@@ -55,6 +55,18 @@ def recorded_socket(state: Path) -> str:
     return path if isinstance(path, str) and Path(path).is_absolute() else ""
 
 
+def record_time(state: Path, now: float) -> None:
+    """`migrate status` does not ask the lab, and the journal does not show that time has passed. `cli/journal_status.py` reads it."""
+    if path := recorded_socket(state):
+        state_files.replace(state / _RECORD, json.dumps({"socket": path, "now": now}).encode())
+
+
+def exports_for(state: Path) -> str:
+    """The line with which another terminal uses the lab of that journal; "" if it does not run."""
+    path = recorded_socket(state)
+    return f"export PORTKEY_MIGRATE_LAB={shell_word(path)} PORTKEY_MIGRATE_STATE={shell_word(state)}" if path and is_running(path) else ""
+
+
 def is_running(path: str) -> bool:
     """Whether a lab is running there."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
@@ -67,12 +79,11 @@ def is_running(path: str) -> bool:
 
 def refuse_running(state: Path) -> None:
     """Raises `Usage` if a lab still uses that journal. The hint repeats the variables, because the shell that started it may be closed."""
-    path = recorded_socket(state)
-    if is_running(path):
+    if exports := exports_for(state):
         raise Usage(
             f"a lab is already running in {state}",
             why="`migrate lab up` started it with this world and seed",
-            hint=(f"export PORTKEY_MIGRATE_LAB={shell_word(path)} PORTKEY_MIGRATE_STATE={shell_word(state)}", "migrate lab down"),
+            hint=(exports, "migrate lab down"),
         )
 
 

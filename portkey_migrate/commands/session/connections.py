@@ -302,7 +302,7 @@ class Connections:
             error.cluster = side
             if side == "source" and (server := self.last_server()):
                 error.why = ". ".join(filter(None, (f"K3s has ended with {server}, its last server", error.why)))
-                error.hint = Hint(f"migrate rollback node {server}", "starts K3s again")
+                error.hint = Hint(f"migrate rollback node {server}", "starts K3s again, unless its disk is erased")
             raise
         if pin is not None and identity != (pin.uid, pin.ca_sha256):
             raise WrongCluster(f"the {side} is not the pinned cluster", why=f"pinned is {pin.context}, {pin.server}", hint="migrate pin")

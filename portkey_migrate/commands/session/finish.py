@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 from portkey_migrate.apps.gitops.takeover import not_from_git
@@ -19,9 +20,11 @@ from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.end_of_k3s import finish_has_begun, is_finished
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, Usage
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import AppInventory, NodeInventory, Ref
 from portkey_migrate.core.model.kept_files import exposed
+from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, CopiedObjects
@@ -33,9 +36,9 @@ from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.inspection.workloads.images import is_still_pinned
 from portkey_migrate.journal import file, outages, state_files
 from portkey_migrate.journal.erased_disks import K3sDisk
-from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.journal.rows import CheckRecord, Subject, Transition
 from portkey_migrate.journal.to_undo import leftovers
-from portkey_migrate.journal.way_back import K3s, Way, way_back
+from portkey_migrate.journal.way_back import Way
 from portkey_migrate.moves.comparison import Record, compare
 from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.finish.discovery import kept_files, retained_volumes, sent_steps, stores
@@ -46,7 +49,7 @@ from portkey_migrate.moves.questions.questions import ask
 from portkey_migrate.moves.rebuild.page import read_rebuild
 from portkey_migrate.moves.recipes.finish import DISKS, refs_of
 from portkey_migrate.moves.recipes.leftovers import EMPTY_NAMESPACE, KEPT_FILES
-from portkey_migrate.moves.rollback.k3s_disks import k3s_disk_of
+from portkey_migrate.moves.rollback.k3s_disks import k3s_disk_of, way_back_of
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
 from portkey_migrate.moves.state_machines.phase import CLOSED
 from portkey_migrate.moves.triggers.finish import Finish, Reclaim
@@ -220,13 +223,8 @@ class Finisher:
 
     def _possible_rollbacks(self, apps: Sequence[Subject], machines: Sequence[str]) -> Iterator[str]:
         """An erased disk has ended the others before."""
-        nodes = [self.subjects.find(f"node/{name}") for name in machines]
-        erased = {node.id for node in nodes if k3s_disk_of(self.subjects, node) is K3sDisk.ERASED}
-        k3s = K3s.of(self.journal.subjects(), erased)
-        for app in apps:
-            if app.state != FORGOTTEN and way_back(app, self.journal.check_records(app.id), k3s, is_closed=False).way is not Way.DESTROYED:
-                yield app.name
-        yield from (node.name for node in nodes if node.id not in erased)
+        yield from (app.name for app in apps if app.state != FORGOTTEN and way_back_of(self.subjects, app).way is not Way.DESTROYED)
+        yield from (name for name in machines if k3s_disk_of(self.subjects, self.subjects.find(f"node/{name}")) is not K3sDisk.ERASED)
 
     def _apps(self) -> list[Subject]:
         """Those that were moved or forgotten."""
@@ -236,9 +234,18 @@ class Finisher:
         return [folder for name in _FOLDERS if (folder := self.state / name).is_dir() and not folder.is_symlink()]
 
     def _summary(self, app: Subject) -> AppAtTheEnd:
-        moves = self.journal.transitions(app.id)
-        down = sum(outage.seconds(self.subjects.ports.clock.now()) for outage in outages.outages(moves))
+        """An app is also down while a task takes its volumes to another node."""
+        now = self.subjects.ports.clock.now()
+        down = 0.0
+        for moves in (self.journal.transitions(app.id), *self._relocations.get(app.name, ())):
+            down += sum(outage.seconds(now) for outage in outages.outages(moves))
         return AppAtTheEnd(app.name, app.state, app.method, down)
+
+    @cached_property
+    def _relocations(self) -> Mapping[str, Sequence[Sequence[Transition]]]:
+        """The transitions of each such task, by its app."""
+        of_tasks = (self.journal.transitions(task.id) for task in self.journal.subjects() if task.method == RELOCATE)
+        return grouped((moves[0].found["destination"]["app"], moves) for moves in of_tasks if moves and "destination" in moves[0].found)
 
     def _broken(self, apps: Sequence[Subject]) -> Iterator[str]:
         """Only a warning: an app can have got other routes in the weeks since its move."""

@@ -56,7 +56,7 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     # Nobody may be advised to give up data that an app of the plan is still going to take along.
     expected, _ = _expected(context, (name for name, app in plan.apps.items() if (app.copies or app.keeps_disks) and name not in moved))
     later = _judge(context, found, machines, inventories | expected)
-    wait = Fix(f"the apps with this data have to be {state} first", "migrate status")
+    wait = Fix(f"the apps with this data have to be {state} first. To go on with the plan", "migrate advance")
     result = result.changed(fix=wait, values={**result.values, WAITS_FOR_APPS: True}) if later.passes else later
     if all(elsewhere.values()):
         return result

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import Blocked, MigrateError, SendRefused, Usage, WrongCluster
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.ports import Clock, Ports, System
 from portkey_migrate.journal.rows import Pin
@@ -113,11 +114,12 @@ class Clusters:
         doubt = f" Not certain: {result.message}." if result.verdict == "warn" else ""
         operator, name = self.ports.operator, self.plan.name
         accepts = "" if all(connection["verified"] for connection in connections.values()) else " --insecure-skip-tls-verify"
-        hint = f"{command}{accepts} --confirm {name}"
+        again = f"{command}{accepts}"
+        hint = f"{again} --confirm {name}"
         if not operator.can_answer(severe=True, name=name):
             raise Usage("the clusters of this migration are not confirmed, and there is no terminal to ask on", why=shown + doubt, hint=hint)
         if not operator.confirm_typed(f"{why}. {shown}{doubt}", name):
-            raise Usage("the clusters were not confirmed", why=shown + doubt, hint=hint)
+            raise Usage("the clusters were not confirmed", why=shown + doubt, hint=Hint(again, "asks again"))
         if any(pin.uid != identity[side][0] for side, pin in self.journal.pins().items() if side in identity):
             self._reset_check_results()
         for side in identity:

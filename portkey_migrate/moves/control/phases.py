@@ -25,7 +25,7 @@ from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.questions import questions
 from portkey_migrate.moves.questions.questions import ask
 from portkey_migrate.moves.recorded.rollback_rows import states_to_roll_back_to
-from portkey_migrate.moves.rollback.k3s_disks import prove_k3s_disk, why_no_rollback
+from portkey_migrate.moves.rollback.k3s_disks import prove_k3s_disk, refuse_app_without_way_back, why_no_rollback
 from portkey_migrate.moves.rollback.question import lost_writes_warning, question_about_all
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips
 from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF
@@ -383,6 +383,7 @@ class Phases:
     def _refuse_rollback_that_stops(self, subjects: Sequence[Subject]) -> None:
         """Refuses a rollback that would stop halfway at a step without an undo, or at one that its recipe does not know."""
         for subject in (self.subjects.find(listed_subject.id) for listed_subject in subjects):
+            refuse_app_without_way_back(self.subjects, subject)
             life = self.subjects.full_lifecycle(subject)
             first = life.first
             if why := why_no_rollback(self.subjects, subject, first):

@@ -34,7 +34,7 @@ from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
-from portkey_migrate.journal.way_back import K3s, Way, way_back
+from portkey_migrate.journal.way_back import Way
 from portkey_migrate.moves.control import failed_moves
 from portkey_migrate.moves.control.relocation_rollbacks import RelocationRollbacks
 from portkey_migrate.moves.control.repetitions import Repetition, changed_installation, repetitions_before
@@ -45,6 +45,7 @@ from portkey_migrate.moves.engine.execution import Execution, resumed_event
 from portkey_migrate.moves.questions.questions import rollback_keeps
 from portkey_migrate.moves.questions.trial_statements import app_to_try, why_never_tried
 from portkey_migrate.moves.recorded.rollback_rows import states_to_roll_back_to, staying_steps
+from portkey_migrate.moves.rollback.k3s_disks import refuse_app_without_way_back, way_back_of
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, Waiver, before_talos_returns, command_after_rollback_by_hand
 from portkey_migrate.moves.rollback.without_talos import rows_to_complete, target_has_ended
@@ -244,6 +245,7 @@ class Transitions:
         subject = self.subjects.find(id_)
         if subject.state in self.subjects.full_lifecycle(subject).one_way:
             raise Refused(f"{id_} is {subject.state} and cannot be rolled back", hint=f"migrate history {arguments(id_)}")
+        refuse_app_without_way_back(self.subjects, subject)
         life = self.subjects.lifecycle(subject)
         targets, stays = dict.fromkeys((life.rollback_state, life.first)), ""
         open_, left = self.subjects.journal.open_transition(id_), list[str]()
@@ -262,15 +264,15 @@ class Transitions:
                 why=f"It can return to {to_states[-1]} when Talos answers, or when all machines of Talos are rolled back",
                 hint=Hint(f"migrate rollback {arguments(id_)} --to {to_states[-1]}", f"without {TALOS_IS_OFF}"),
             )
+        why = "the trial is removed" if subject.method == TRIAL else "requested by the operator"
         for part, to_state in enumerate(to_states, 1):
-            back = Rollback(
-                life, subject, to_state, self.execution, self._park_rollback, "requested by the operator", to_states[part:], is_named=is_named
-            )
+            back = Rollback(life, subject, to_state, self.execution, self._park_rollback, why, to_states[part:], is_named=is_named)
             self.fire_rollback(back)
             rows = self.subjects.journal.rows(back.transition.id)
             stays = "" if rows else method.words.get("stays", "")
             left, subject = [*left, *leftovers(rows)], self.subjects.find(id_)
-        reached = StateLine(id_, subject.state)
+        has_not_begun = not to_states and subject.state == life.first
+        reached = StateLine(id_, subject.state, idle="nothing to roll back" if has_not_begun else "")
         further = f"To remove what was prepared: migrate rollback {arguments(id_)} --to {life.first}" if subject.state == life.prepared else ""
         return Outcome(id_, subject.state, lines=(f"{reached}; {stays}" if stays else reached, *left), next=further)
 
@@ -514,11 +516,8 @@ class Transitions:
         return StateLine(subject.id, subject.state, subject.soak_until, CLUSTERS.get(subject.serves or "source", ""), rollback, idle)
 
     def _goes_back_alone(self, app: Subject) -> bool:
-        journal = self.subjects.journal
-        k3s = K3s.of(journal.subjects(), erased=frozenset())  # erased disks only tell the other ways apart
-        is_closed = any(move.outcome != "blocked" for move in journal.transitions(FINISH_TASK))
-        moved = replace(app, strategy=self.subjects.strategy(app))
-        return way_back(moved, journal.check_records(app.id), k3s, is_closed=is_closed).way is Way.ALONE
+        is_closed = any(move.outcome != "blocked" for move in self.subjects.journal.transitions(FINISH_TASK))
+        return way_back_of(self.subjects, app, is_closed=is_closed).way is Way.ALONE
 
     def renew_runbooks(self) -> None:
         """Replaces the runbooks that are not signed or lack the checks. If that is not possible now, the next command tries again."""

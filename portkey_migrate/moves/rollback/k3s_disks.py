@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from itertools import takewhile
 
@@ -14,6 +15,7 @@ from portkey_migrate.core.model.hardware import Disk
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.journal.erased_disks import K3sDisk, k3s_disk
 from portkey_migrate.journal.rows import Row, Subject
+from portkey_migrate.journal.way_back import K3s, Way, WayBack, way_back
 from portkey_migrate.machines.k3s.hosts import StopK3s
 from portkey_migrate.machines.talos.discovery import hardware_of
 from portkey_migrate.machines.talos.running_system import old_system
@@ -29,6 +31,24 @@ def k3s_disk_of(subjects: Subjects, subject: Subject) -> K3sDisk:
     for transition in takewhile(lambda move: move.direction == "forward", reversed(subjects.journal.transitions(subject.id))):
         rows += subjects.journal.rows(transition.id)
     return k3s_disk(rows)
+
+
+def way_back_of(subjects: Subjects, app: Subject, *, is_closed: bool = False) -> WayBack:
+    """What `migrate status` says about the rollback of an app that runs on Talos."""
+    known = subjects.journal.subjects()
+    erased = {node.id for node in known if node.kind == "node" and k3s_disk_of(subjects, node) is K3sDisk.ERASED}
+    moved = replace(app, strategy=subjects.strategy(app))
+    return way_back(moved, subjects.journal.check_records(app.id), K3s.of(known, erased), is_closed=is_closed)
+
+
+def refuse_app_without_way_back(subjects: Subjects, subject: Subject) -> None:
+    """Comes before all other guards, whose remedies would cost a downtime for nothing. A rollback that has begun has to end."""
+    if subject.kind != "app" or subject.serves != "target" or subjects.journal.open_transition(subject.id) is not None:
+        return
+    answer = way_back_of(subjects, subject)
+    if answer.way is Way.DESTROYED:
+        why = f"{answer.why}, and its disk with K3s is erased" if answer.why else "a disk that K3s needs is erased"
+        raise Refused(f"{subject.id} can no longer be rolled back to K3s", why=why, hint="migrate status")
 
 
 def why_no_rollback(subjects: Subjects, subject: Subject, back_to: str) -> str:

@@ -22,6 +22,6 @@ PHASE = Lifecycle(
         advance(SOAKING, CLOSED, "soak-is-over"),
         back(ROLLBACK, STATES, PENDING, "nobody-needs-it", "operator-agrees"),
         back(RESET, STATES, PENDING),
-        back(REOPEN, (SOAKING, CLOSED), OPEN, "k3s-has-not-ended"),
+        back(REOPEN, (SOAKING, CLOSED), OPEN),
     ),
 )

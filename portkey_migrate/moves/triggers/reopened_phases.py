@@ -10,13 +10,13 @@ from portkey_migrate.moves.triggers.without_steps import Reopen, Reset
 
 
 def reopen(subjects: Subjects, id_: str, say: EventHandler) -> None:
-    """Opens the phase of a subject, except after the end of K3s: then nothing of an earlier phase can be moved again."""
+    """Opens the phase of a subject that was rolled back."""
     _ask_again(subjects, subjects.find(id_))
     phase = next((one for one in subjects.plan.phases if one.name == subjects.plan.phase_of(id_)), None)
     if phase is None or subjects.find(phase.id).state not in (SOAKING, CLOSED) or subjects.goal(id_) is None:
         return
-    if Reopen(PHASE, subjects.find(phase.id), OPEN, subjects.journal).try_to_fire() is None:
-        say({"event": "note", "text": f"{phase.id} is open again"})
+    Reopen(PHASE, subjects.find(phase.id), OPEN, subjects.journal).fire()
+    say({"event": "note", "text": f"{phase.id} is open again"})
 
 
 def _ask_again(subjects: Subjects, subject: Subject) -> None:

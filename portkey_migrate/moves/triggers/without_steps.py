@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal
 
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Refused, Usage
+from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.inventory import NO_FENCE
@@ -19,7 +19,6 @@ from portkey_migrate.moves import registry
 from portkey_migrate.moves.by_hand import refuse_unless_gone
 from portkey_migrate.moves.comparison import Record, compare
 from portkey_migrate.moves.engine.execution import Execution
-from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.moves.questions.questions import ask
 from portkey_migrate.moves.recorded.stored_recipes import RollbackRecipe
 from portkey_migrate.moves.state_machines.triggers import ADOPT, FORGET, REOPEN, RESET, RESOLVE
@@ -53,11 +52,6 @@ class Reopen(_Returns):
     """An item of a phase was rolled back."""
 
     trigger = REOPEN
-
-    @Rule("k3s-has-not-ended", "The conversion of the last K3s server has not begun")
-    def k3s_has_not_ended(self) -> None:
-        if server := last_server(self.journal):
-            raise Refused(f"nothing of {self.subject.id} can be moved again, because K3s ends with {server}")
 
 
 @dataclass

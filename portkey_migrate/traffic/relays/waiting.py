@@ -106,10 +106,14 @@ def _counted(tallies: Sequence[Tally]) -> CheckResult:
     longest = max(tally.longest for tally in tallies)
     given_up = sum(tally.given_up for tally in tallies)
     held = sum(tally.held or 0 for tally in tallies)
-    message = f"{count(waited, 'connection')} waited, the longest {duration(longest)}" if waited else "no connection got through after a wait"
-    message += f"; {given_up or 'none'} failed"
-    if not (waited or given_up or held):
-        message = "no connection had to wait; none failed"
+    # A request that was under way when the app stopped can fail too, and no entrance counts that.
+    if not given_up:
+        message = f"{count(waited, 'connection')} waited up to {duration(longest)}" if waited else "no connection got through after a wait"
+        message = f"{message if waited or held else 'no connection had to wait'}; none was turned away"
+    elif waited:
+        message = f"{count(waited, 'connection')} got through within {duration(longest)}; {count(given_up, 'other was', 'others were')} turned away"
+    else:
+        message = f"{count(given_up, 'connection was', 'connections were')} turned away, and none got through after a wait"
     values: dict[str, Any] = {"waited": waited, "longest_wait": longest, "given_up": given_up, "still_waiting": held}
     if held:
         return warn(f"{message}; {held} still waiting", **values)

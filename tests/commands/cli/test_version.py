@@ -18,6 +18,7 @@ FILES = (
     "hatch_build.py",
     "README.md",
     "LICENSE",
+    *(f"docs/{name}" for name in ("index.md", "moved.md", "status.png")),
     *(f"portkey_migrate/{name}" for name in ("__init__.py", "core/commit.py", "commit.txt")),
 )
 
@@ -30,7 +31,7 @@ def git(folder, *words):
 @pytest.fixture
 def checkout(tmp_path, repo):
     folder = tmp_path / "checkout"
-    for name in ("portkey_migrate/core", "phases", "talos"):
+    for name in ("portkey_migrate/core", "phases", "talos", *(f"docs/{part}" for part in ("start", "guides", "trouble", "reference"))):
         (folder / name).mkdir(parents=True)
         (folder / name / "file").touch()
     for name in (*FILES, ".gitattributes"):
@@ -80,6 +81,7 @@ def test_wheel_names_the_commit_that_it_was_built_from(checkout, tmp_path, sourc
         folder = unpack(build(checkout, "sdist") if source == "sdist" else tmp_path / "archive.tar", tmp_path / "unpacked")
     with zipfile.ZipFile(build(checkout if source == "checkout" else folder, "wheel")) as wheel:
         assert wheel.namelist().count("portkey_migrate/commit.txt") == 1
+        assert "portkey_migrate/docs/reference/file" in wheel.namelist(), "messages name the pages of the manual"
         wheel.extractall(tmp_path / "installed")
     assert commit_of(tmp_path / "installed") == git(checkout, "rev-parse", "HEAD")
 

@@ -56,3 +56,12 @@ def test_no_word_is_cut_or_broken_at_any_width(row, width):
 def test_fix_that_quotes_yaml_in_a_sentence_is_folded():
     fix = f"name the node, as `node-names: {{OLD: NEW}}`. {'More words. ' * 9}"
     assert max(map(len, layout.text(fixes.blocks(*read_fixes(fix), "fix "), Terminal(80)).splitlines())) <= 80
+
+
+def test_one_long_word_moves_only_its_own_cell_below_its_row():
+    snapshot = f"standard-rwo/csi-vol-{'0' * 36}@pm-before"
+    rows = (("state", "prepared since 14:02"), ("VM snapshot", "none"), ("kept", f"RBD snapshots {snapshot}, and others"))
+    lines = layout.text([Table((Column("VAULTWARDEN"), Column("DETAILS", folds=True)), rows)], Terminal(80)).splitlines()
+    assert lines[1].split() == ["state", "prepared", "since", "14:02"]
+    assert any(f"{snapshot}," in line for line in lines)
+    assert max(map(len, lines)) <= 80

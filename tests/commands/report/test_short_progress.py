@@ -37,7 +37,7 @@ CUTOVER = ("quiesced", "transferred", "started", "routed", "protected")
 DNS = "users connect through K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
 RESULTS = {
     "names-lead-to-the-app": {"verdict": "warn", "why": DNS},
-    "count-connections": {"why": "142 connections waited, the longest 29s; none failed"},
+    "count-connections": {"why": "142 connections waited up to 29s; none was turned away"},
 }
 #: The command that was typed, and the two lines of its result.
 AROUND = 3

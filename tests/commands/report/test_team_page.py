@@ -15,11 +15,13 @@ from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.commands.report.team.team_page import TeamPage
+from portkey_migrate.commands.report.team.team_report import TeamReport
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.findings import Acceptance
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.read import load
+from tests.commands.report.golden_files import check_golden
 from tests.support.migration_journals import REPOSITORY, Journals
 
 DUBAI = ZoneInfo("Asia/Dubai")
@@ -150,7 +152,7 @@ def test_accepted_warnings_are_shown_with_their_reason(page_of: Callable[..., Te
     lines = tuple(Acceptance(phase.id, "lint", "etcd-outlives-a-member", "one week, decided by Anna") for phase in plan.phases)
     page = page_of("soak", plan=replace(plan, acceptances=lines))
     assert {(one.rule, one.reason) for one in page.accepted} == {("etcd-outlives-a-member", "one week, decided by Anna")}
-    assert "one week, decided by Anna" in formats.render(page, "markdown", Terminal())
+    assert "one week, decided by Anna" in formats.render(TeamReport(page), "markdown", Terminal())
     before = page_of("soak")
     assert (before.accepted, before.open_warnings) == ([], (page.open_warnings or 0) + len(page.accepted))
 
@@ -159,7 +161,7 @@ def test_journal_is_shown_although_the_plan_cannot_be_read(page_of: Callable[...
     page = page_of("outage", plan=None, plan_error="The plan cannot be read.")
     assert (page.users.headline, page.users.down[0].notice, page.open_warnings) == ("vaultwarden is not available", "", None)
     assert "It is unknown until when apps can be rolled back" in page.rollback[0]
-    text = formats.render(page, "markdown", Terminal())
+    text = formats.render(TeamReport(page), "markdown", Terminal())
     assert "The plan does not say" not in text
     assert "Unknown, because the plan cannot be read." in text
 
@@ -167,7 +169,7 @@ def test_journal_is_shown_although_the_plan_cannot_be_read(page_of: Callable[...
 def test_page_before_the_first_command(plan: Plan, now: datetime) -> None:
     page = team_page.build(None, plan, now=now, state_folder="state/", tz=UTC)
     assert (page.users.state, len(page.serving["K3s"]), page.timeline) == ("up", len(plan.apps), None)
-    assert "speedtest" in formats.render(page, "table", Terminal(80))
+    assert "speedtest" in formats.render(TeamReport(page), "table", Terminal(80))
 
 
 def test_untrusted_journal_proves_nothing(snapshots: Any, now: datetime) -> None:
@@ -179,10 +181,22 @@ def test_untrusted_journal_proves_nothing(snapshots: Any, now: datetime) -> None
 
 def test_texts_for_users_come_first_in_every_format(page_of: Callable[..., TeamPage]) -> None:
     """Only the warning that this is a lab is above them."""
-    text = formats.render(page_of("outage"), "table", Terminal(80))
+    text = formats.render(TeamReport(page_of("outage")), "table", Terminal(80))
     assert text.index("This is the lab") < text.index("vaultwarden is not available") < text.index("scale-up:target/vaultwarden")
     assert max(map(len, text.splitlines())) <= 80
 
 
 def test_plan_that_converts_no_machine_says_when_rollbacks_end(page_of, plan):
     assert "until K3s ends" in page_of("soak", plan=replace(plan, nodes={}, phases=())).rollback[0]
+
+
+def test_report_names_each_app_once_and_the_time_zone(page_of, plan):
+    text = formats.render(TeamReport(page_of("soak")), "markdown", Terminal())
+    assert [name for name in plan.apps if text.count(f"| {name} |") != 1] == []
+    assert "(time zone Asia/Dubai)" in text.partition("\n")[0]
+    check_golden("team-report.md", text)
+
+
+def test_ended_soak_is_drawn_as_a_soak(page_of):
+    (row,) = (row for row in page_of("finished").timeline.rows if row.subject == "app/vaultwarden")
+    assert [bar.text.partition(" from")[0] for bar in row.bars if bar.kind == "soak"] == ["soaked"]

@@ -50,7 +50,7 @@ def writes_of(move):
 def test_last_pass_is_made_again_after_migrate_and_a_pod_were_killed(move, lost):
     kill_in(move, "advance", "copy-last:source/notes", 3)
     move.happen(lost, 0)
-    assert "attempt 2" in move.run("advance")
+    assert "2 calls" in move.run("advance")
     assert writes_of(move) == ("target", 0, 0)
 
 
@@ -58,7 +58,7 @@ def test_last_pass_is_made_again_after_migrate_and_a_pod_were_killed(move, lost)
 def test_copy_back_continues_after_a_kill_before_it_has_its_two_pods(move, crash_point):
     move.run("advance")
     kill_in(move, "rollback", "copy-again:target/notes", crash_point)
-    assert "attempt 3" in move.run("rollback"), "one for each Pod, and the one that was killed"
+    assert "3 calls" in move.run("rollback"), "one for each Pod, and the one that was killed"
     assert writes_of(move) == ("source", 0, 0)
     assert move.verdict()["reasons"] == []  # no helper was created twice
 

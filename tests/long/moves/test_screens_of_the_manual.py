@@ -34,6 +34,26 @@ def test_guides_work_in_their_order_and_each_screen_is_current():
         assert [command for command in commands if command not in remaining] == [], f"screens_guides.py does not follow {page.name}"
     assert [line for lines in recording.screens.values() for line in lines if OWN_PATH.search(line)] == []
     assert "the rollback of" not in " ".join(recording.screens["finish"]), "each K3s disk of that home was erased before"
+    assert_right_advice({name: " ".join(" ".join(lines).split()) for name, lines in recording.screens.items()})
+    assert len(recording.screens["try-history"]) < 30
+
+
+def assert_right_advice(screen):
+    """After each mistake in the guides."""
+    assert "There is nothing to roll back." in screen["try-early-rollback"]
+    assert "scale-up:target/photos" in screen["try-history"]
+    assert "export PORTKEY_MIGRATE_LAB=" in screen["try-other-terminal"]
+    assert "node pc1" not in screen["status-after-early-command"]
+    assert "✖" not in screen["status-after-early-command"] + screen["report"]
+    assert "can no longer be rolled back" in screen["impossible-rollback"]
+    assert "task" not in screen["impossible-rollback"]
+    assert "Next: migrate advance " in screen["status-after-task-rollback"]
+    assert "The task notes-back-to-pc2 is done." in screen["task-again"]
+    assert "Manual: …/docs/reference/volumes.md" in screen["finish"]
+    assert "as of Mon 12 Jan" in screen["status"]
+    reported = re.search(r"\| notes \|.*?(\d+)s \|", screen["closing-report"])
+    measured = re.search(r"notes reclaimed .*? total downtime: (\d+)s", screen["verdict"])
+    assert abs(int(reported[1]) - int(measured[1])) <= 6, "the closing report counts the changes of node too"
 
 
 def test_failed_command_ends_the_run_with_its_output():

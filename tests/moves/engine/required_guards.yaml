@@ -140,4 +140,3 @@ phase:
   advance open soaking: done-when-holds
   advance soaking closed: soak-is-over
   rollback closed pending: nobody-needs-it operator-agrees
-  reopen closed open: k3s-has-not-ended

@@ -177,14 +177,18 @@ def test_unreachable_cluster_is_an_error(workspace: Workspace) -> None:
     assert workspace.pinned_uids() == {}
 
 
-@pytest.mark.parametrize("operator", [Operator(confirms=False), Operator(has_terminal=False)])
-def test_unconfirmed_clusters_are_not_pinned(workspace: Workspace, operator: Operator) -> None:
-    """The error shows the clusters and the command that confirms them without a terminal."""
+@pytest.mark.parametrize(
+    ("operator", "hint"),
+    [(Operator(confirms=False), "migrate advance (asks again)"), (Operator(has_terminal=False), "migrate advance --confirm portkey")],
+)
+def test_unconfirmed_clusters_are_not_pinned(workspace: Workspace, operator: Operator, hint: str) -> None:
+    """The error shows the clusters. After a wrong answer, it does not advise the option that skips the question."""
     workspace.operator = operator
     with pytest.raises(Usage, match="not confirmed") as caught:
         workspace.clusters()()
     assert "k3s-home, https://k3s:6443 (K3s v1.33.1)" in caught.value.why
-    assert (caught.value.hint, workspace.pinned_uids()) == ("migrate advance --confirm portkey", {})
+    assert [str(hint) for hint in caught.value.hints] == [hint]
+    assert workspace.pinned_uids() == {}
 
 
 def test_unverified_server_is_marked(workspace: Workspace) -> None:

@@ -13,7 +13,7 @@ from portkey_migrate.core.model import Need
 from portkey_migrate.core.model.results import block
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.state_machines.phase import PHASE
-from portkey_migrate.moves.triggers import reopened_phases, without_steps
+from portkey_migrate.moves.triggers import reopened_phases
 from portkey_migrate.moves.triggers.phase import AdvancePhase
 
 
@@ -34,13 +34,10 @@ def _subjects(**states: str) -> Any:
     )
 
 
-@pytest.mark.parametrize(("last_server", "state"), [("", "open"), ("metal0", "closed")])
-def test_phase_stays_closed_after_the_end_of_k3s(monkeypatch: pytest.MonkeyPatch, last_server: str, state: str) -> None:
-    """Nothing can be moved from K3s again."""
-    monkeypatch.setattr(without_steps, "last_server", lambda _: last_server)
+def test_rollback_of_an_item_opens_its_closed_phase() -> None:
     subjects = _subjects(first="closed", second="open")
     reopened_phases.reopen(subjects, "app/alpha", lambda _: None)
-    assert subjects.find("phase/first").state == state
+    assert subjects.find("phase/first").state == "open"
 
 
 def test_conditions_of_a_phase_are_not_checked_again_once_a_later_one_has_begun(monkeypatch: pytest.MonkeyPatch) -> None:

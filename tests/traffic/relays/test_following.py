@@ -75,7 +75,7 @@ def test_counts_of_both_entrances_are_added(context):
     context.systems["source"].proxy = lambda **_: says(waited=2, longest=6.5, given_up=1)
     context.systems["target"].proxy = lambda **_: says(waited=40, longest=4.0, given_up=3, quiet=0.0)
     result = count(context)
-    assert (result.verdict, result.message) == ("warn", "42 connections waited, the longest 6.5s; 4 failed")
+    assert (result.verdict, result.message) == ("warn", "42 connections got through within 6.5s; 4 others were turned away")
     assert context.clock.at == PAUSE
 
 

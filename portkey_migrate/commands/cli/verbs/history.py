@@ -19,7 +19,7 @@ from portkey_migrate.journal.read import history, load
 @options.utc
 @options.folders
 def command(subject: tuple[str, ...], since: str | None, shared: run_command.SharedOptions) -> None:
-    """Lists every move with its time, operator and result. For one subject it also lists the steps."""
+    """Lists every move with its time, operator and result, and the steps that failed. `-o wide` lists all steps."""
     run_command.warn_unverified(shared.state_folder)
     wanted = subjects.parse(subject)
     journal = load(shared.state_folder, page=None)
@@ -27,7 +27,7 @@ def command(subject: tuple[str, ...], since: str | None, shared: run_command.Sha
         subjects.require_known(wanted, [known.id for known in journal.subjects], lambda id_: run_command.journal_knows(shared.state_folder, id_))
     elif wanted is not None:  # without a journal, only the plan knows the names
         run_command.known_subject(shared, wanted)
-    after = _parse_since(since, journal_status.now_of(journal))
+    after = _parse_since(since, journal_status.now_of(journal, shared.state_folder))
     entries = history(shared.state_folder, wanted, after)
     world, untrusted = (journal.world, journal.untrusted) if journal is not None else ("", "")
     printing.result(History(wanted or "", entries, world, UTC if shared.utc else None, untrusted, after), shared.output)

@@ -32,7 +32,7 @@ def show(shared: run_command.SharedOptions, wanted: str | None, *, detailed: boo
         snapshot = run_command.trusted_snapshot(shared.state_folder)
         plan = shared.plan()
         plan_duration.save(plan)
-        page = PlanOverview.of(plan, snapshot, now_of(snapshot), wanted)
+        page = PlanOverview.of(plan, snapshot, now_of(snapshot, shared.state_folder), wanted)
         run_command.warn_unverified(shared.state_folder)
         printing.result(page, shared.output)
         return SOMETHING_TO_DO if detailed and page.left else 0

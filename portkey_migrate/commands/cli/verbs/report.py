@@ -16,13 +16,14 @@ HTML = "html"
 @options.utc
 @options.folders
 def command(shared: SharedOptions) -> None:
-    """Prints the status for everyone: what is down, what moves next and what users will notice, the progress, and the next command.
+    """Prints a report for your team: what is down, what has moved, what moves next, and what users will notice.
 
     Markdown is for a ticket or a chat. HTML is one file that needs no network: migrate report -o html > status.html
 
     Times are in the time zone of the plan.
     """
     from portkey_migrate.commands.cli.team_status import TeamStatus
+    from portkey_migrate.commands.report.team.team_report import TeamReport
 
     page = TeamStatus(shared).page()
     if shared.output == HTML:
@@ -30,4 +31,4 @@ def command(shared: SharedOptions) -> None:
 
         printing.document(html.page(page))
     else:
-        printing.result(page, shared.output)
+        printing.result(TeamReport(page), shared.output)

@@ -64,11 +64,11 @@ _UNDER = 7
 
 
 def widths(table: Table, total: int) -> list[int]:
-    """The width of each column. A name keeps its width; prose columns share the rest, but never become narrower than their longest word."""
+    """The width of each column. A name keeps its width; prose columns share the rest, and keep room for a word of up to half a line."""
     rows = [row for row in table.rows if not isinstance(row, Rule)]
     out = [max([cell_len(column.title), *(cell_len(row[n]) for row in rows)]) for n, column in enumerate(table.columns)]
     least = {
-        n: max([_LEAST, cell_len(column.title), *(longest_word(joined(row[n], total // 2)) for row in rows)])
+        n: max([_LEAST, cell_len(column.title), *(min(_longest_part(row[n], total), total // 2) for row in rows)])
         for n, column in enumerate(table.columns)
         if total and column.folds
     }
@@ -80,12 +80,17 @@ def widths(table: Table, total: int) -> list[int]:
     return out
 
 
+def _longest_part(cell: str, total: int) -> int:
+    """The longest word or command, which is never broken."""
+    return longest_word(joined(cell, total // 2))
+
+
 def _width(columns: Sequence[int]) -> int:
     return sum(columns) + _GAP * (len(columns) - 1) + 1
 
 
 def table(table_: Table, total: int) -> list[str]:
-    """A table with its titles. Columns that do not fit beside a row are shown below it."""
+    """A table with its titles. Columns that do not fit beside a row are shown below it, and so is a single cell with a word that is too long."""
     below = _below(table_, total)
     kept = [n for n in range(len(table_.columns)) if n not in below]
     columns = [table_.columns[n] for n in kept]
@@ -98,7 +103,9 @@ def table(table_: Table, total: int) -> list[str]:
         if isinstance(row, Rule):
             out += [f" {line}" for line in fold(row.text, max(total - 1, 0))]
             continue
-        out += _beside(_row([row[n] for n in kept], wide, total), _texts_below(table_, below, row), place, total)
+        too_wide = [n for n, width in zip(kept, wide, strict=True) if table_.columns[n].folds and _longest_part(row[n], total) > width]
+        cells = ["" if n in too_wide else row[n] for n in kept]
+        out += _beside(_row(cells, wide, total), [*(row[n] for n in too_wide), *_texts_below(table_, below, row)], place, total)
     return out
 
 

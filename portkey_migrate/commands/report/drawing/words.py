@@ -15,6 +15,11 @@ def outage(seconds: float, limit: float) -> str:
     return f"{duration(seconds)} (limit {duration(limit)})" if limit else duration(seconds)
 
 
+def transition(recorded: Any) -> str:
+    """`protected -> prepared (rollback)`."""
+    return f"{recorded.leaves} -> {recorded.reaches}{' (rollback)' if recorded.direction == 'back' else ''}"
+
+
 def over_the_wait(seconds: float, limit: float) -> list[str]:
     """A sentence if a downtime has outlasted the limit for waiting connections. It is known before they are counted, and if they are not."""
     return [f"That is over connection-wait ({duration(limit)}): requests may have failed"] if 0 < limit < seconds else []
@@ -41,8 +46,9 @@ def clock(at: datetime, now: datetime, tz: tzinfo | None) -> str:
 
 
 def moment(at: datetime, tz: tzinfo | None) -> str:
-    """Day and time, for pages that are read on another day."""
-    return at.astimezone(tz).strftime("%a %-d %b %Y %H:%M:%S")
+    """Day and time, for pages that are read on another day. It names the zone as `clock` does."""
+    local = at.astimezone(tz)
+    return local.strftime("%a %-d %b %Y %H:%M:%S" + (" %Z" if local.utcoffset() else ""))
 
 
 def utc(at: datetime | None) -> str | None:

@@ -123,7 +123,7 @@ class Progress:
     def _on_step(self, event: events.Result) -> list[str]:
         verdict, name, why, attempt = event["verdict"], event["name"], event["why"], event.get("attempt", 0)
         self._waits.pop(name, None)
-        again, word = f"   attempt {attempt}" if attempt > 1 else "", "" if verdict == "ok" else f"{verdict}: "
+        again, word = f"   {attempt} calls" if attempt > 1 else "", "" if verdict == "ok" else f"{verdict}: "
         line = f"  {_SYMBOLS[verdict]} {name:<42} {duration(float(event['took'])):>7}{again}" + (f"   {word}{why}" if why or word else "")
         return [line + self._after_resume(name, attempt) + _down(event)]
 

@@ -148,7 +148,7 @@ def _written(facts: _RecordedFacts, subject: Any) -> str:
 def _rollback(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, serves: str, rollback: RollbackOutlook) -> str:
     """How the app can be rolled back, for how long it would be down, and until when this works."""
     if moving is not None and moving.transition.direction == "back":
-        return "has stopped" if moving.transition.outcome == "parked" else "is running"
+        return "has stopped" if moving.transition.outcome == "parked" else "has begun"
     if serves == "Talos":
         return _rollback_from_talos(facts, subject, rollback)
     if moving is None:

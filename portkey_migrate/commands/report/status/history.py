@@ -1,4 +1,4 @@
-"""`migrate history`: every move with its time, operator and result; for one subject also its steps."""
+"""`migrate history`: every move with its time, operator and result; with the steps that have failed or have no result."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from itertools import chain
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Line, Table
+from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.text import count, duration
 from portkey_migrate.journal import outages, waits
 from portkey_migrate.journal.rows import CheckRecord
@@ -60,10 +61,11 @@ class History(NamedTuple):
             rows += [("", "", "", "", text) for text in self._waits(one)]
             if self.subject and wide:
                 rows += [self._check(record, latest) for record in one.check_records]
-            if self.subject or wide:
-                rows += [self._row(row, latest) for row in one.move.rows if row.attempt or row.done_at]
+            steps = (row for row in one.move.rows if (row.attempt or row.done_at) and (wide or _went_wrong(row)))
+            rows += [self._row(row, latest, has_ended=one.move.transition.ended is not None) for row in steps]
         head: list[Block] = [Line(sentence) for sentence in (words.world(self.world), words.untrusted(self.untrusted)) if sentence]
-        return [*head, Table(_COLUMNS, tuple(rows))]
+        command = " ".join(filter(None, ("migrate history", self.subject and arguments(self.subject), "-o wide")))
+        return [*head, Table(_COLUMNS, tuple(rows)), *([] if wide else [Command(command, label="All steps:")])]
 
     def _waits(self, entry: Any) -> list[str]:
         """What new connections felt of the downtime that a move has ended. Only a move that let them wait has recorded a limit."""
@@ -91,25 +93,31 @@ class History(NamedTuple):
         return ("", "", words.clock(record.at, latest, self.tz), "-", text)
 
     def _transition(self, one: Any, latest: datetime) -> tuple[str, ...]:
-        way = f"{one.leaves} -> {one.reaches}" + (" (rollback)" if one.direction == "back" else "")
+        way = words.transition(one)
         why = one.error or one.why
         text = f"{way}{f' by {one.who}' if one.who else ''}, {_OUTCOMES.get(one.outcome, str(one.outcome))}" + (f": {why}" if why else "")
         took = duration((one.ended - one.begun).total_seconds()) if one.ended else "-"
         symbol = _SYMBOLS.get(one.outcome, "◐")
         return (symbol, str(one.id), words.clock(one.begun, latest, self.tz), took, text if self.subject else f"{one.subject} {text}")
 
-    def _row(self, row: Any, latest: datetime) -> tuple[str, ...]:
+    def _row(self, row: Any, latest: datetime, *, has_ended: bool) -> tuple[str, ...]:
         """A step of a move. A crash leaves a step that was sent and has no reply."""
         at = row.done_at or row.sent_at
         answer = _result(row)
         if row.done_at:
             result = answer.get("why") or str(answer.get("verdict") or "").replace("ok", "")
+        elif has_ended and row.reply:
+            result = f"sent, but not completed, reply: {row.reply}"
         else:
             result = f"sent, result not confirmed yet, reply: {row.reply}" if row.reply else "sent, no reply"
         took = duration((row.done_at - row.sent_at).total_seconds()) if row.done_at and row.sent_at else "-"
-        again = f", attempt {row.attempt}" if row.attempt > 1 else ""
+        again = f", {row.attempt} calls" if row.attempt > 1 else ""
         when = words.clock(at, latest, self.tz) if at else ""
         return ("", f"{row.transition}.{row.n}", when, took, f"{row.name}{again}{f': {result}' if result else ''}")
+
+
+def _went_wrong(row: Any) -> bool:
+    return row.done_at is None or (row.result is not None and not row.result.passes)
 
 
 def _result(row: Any) -> dict[str, Any]:

@@ -87,7 +87,7 @@ def _ready(statuses: Sequence[SubjectStatus], *, due: bool) -> Commands:
 
 def _failed(statuses: Sequence[SubjectStatus]) -> Commands:
     for one in statuses:
-        if one.symbol == "✖":
+        if one.symbol == "✖" and not one.is_early:
             typed = arguments(one.subject)
             if one.refused and one.subject.startswith("app/"):
                 return [(f"migrate preflight {typed}", "runs the checks again and shows the fixes"), (f"migrate advance {typed}", "tries again")]

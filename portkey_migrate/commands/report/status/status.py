@@ -23,6 +23,8 @@ _WORDS = {"✔": "done", "◐": "moving", "‖": "waiting", "✖": "needs you", 
 _SUBJECT_COLUMNS = (MARK_COLUMN, Column("SUBJECT"), Column("STATE"), NOTE_COLUMN)
 _IN_A_DOWNTIME = ("rollback", "backup")  # topics of facts; the headline says where the data is
 _MOST_IN_A_DOWNTIME = 4  # rows, each of which can take three lines
+_SINCE = Column("SINCE")
+_LONGEST_TITLE = 24  # a longer name would leave no room for the details beside it
 _ALL_DETAILS = "All details: migrate status -o wide"
 
 
@@ -56,6 +58,7 @@ class SubjectStatus(NamedTuple):
     strategy: str = ""
     trial: TrialResult | None = None  # of a prepared app
     stopped_by: str = ""  # the relocation for which an app is down
+    is_early: bool = False  # it has failed before its turn in the plan
 
     @property
     def name(self) -> str:
@@ -163,10 +166,10 @@ class Report(NamedTuple):
             out += [Line(), self._apps(shown, wide=wide)]
         for one in shown:
             if one.facts and (wide or one.symbol == "✖"):
-                out += [Line(), _facts_table(one)]
+                out += [Line(), details_table(one.name, one.facts)]
         for one in [*shown, *self.others]:
             if one.fixes:
-                out += [Line(), Line(f"To fix {one.subject}:"), *_fixes(one.fixes)]
+                out += [Line(), Line(f"To fix {one.subject}:"), *fix_blocks(one.fixes)]
         if self.others:
             out += [Line(), self._others(wide=wide)]
         return [*out, *open_warnings.blocks(self.warnings, wide=wide), *self.next_blocks()]
@@ -191,7 +194,7 @@ class Report(NamedTuple):
         is_described = app.moved_as in self.interrupted
         facts = (*([] if is_described or not app.note else [("now", app.note)]), *(fact for fact in app.facts if fact[0] in _IN_A_DOWNTIME))
         if facts:
-            out += [Line(), _facts_table(app._replace(facts=facts))]
+            out += [Line(), details_table(app.name, facts)]
         return [*out, Line(_ALL_DETAILS, prefix=" ")]
 
     @property
@@ -238,9 +241,13 @@ class Report(NamedTuple):
     def _apps(self, shown: list[SubjectStatus], *, wide: bool) -> Table:
         empty = [column.title for column, cell in _COLUMNS.items() if column.title in _ONLY_IF_FILLED and not any(map(cell, shown))]
         columns = tuple(column for column in _COLUMNS if wide or column.title not in (*_ONLY_WIDE, *empty))
-        rows = [tuple(_COLUMNS[column](one) for column in columns) for one in shown]
+        cells = {**_COLUMNS, _SINCE: self.since}
+        rows = [tuple(cells[column](one) for column in columns) for one in shown]
         rest = self._not_shown(shown)
         return Table(columns, (*rows, Rule(f"   {rest}")) if rest else tuple(rows))
+
+    def since(self, one: SubjectStatus) -> str:
+        return words.clock(one.since, self.now or one.since, self.tz) if one.since else "-"
 
     def _not_shown(self, shown: list[SubjectStatus]) -> str:
         """The other apps by cluster: `27 more on K3s`."""
@@ -258,7 +265,7 @@ def _briefly(subjects: Sequence[SubjectStatus]) -> list[Block]:
     return [Line(), Table(_SUBJECT_COLUMNS, rows), last] if rows else [last]
 
 
-def _served_by(one: SubjectStatus) -> str:
+def served_by(one: SubjectStatus) -> str:
     served = "none" if one.serves == "nobody" else one.serves
     return served if one.confirmed else f"{served} (not confirmed)"
 
@@ -268,27 +275,29 @@ _COLUMNS: dict[Column, Callable[[SubjectStatus], str]] = {
     MARK_COLUMN: lambda one: one.symbol,
     Column("APP"): lambda one: one.name,
     Column("STATE"): lambda one: one.state,
-    Column("SERVED BY"): _served_by,
+    Column("SERVED BY"): served_by,
     Column("DOWN"): lambda one: one.down,
     Column("BACK TO K3S", folds=True): lambda one: one.back,
     Column("METHOD"): lambda one: one.method,
     Column("PHASE"): lambda one: one.phase,
-    Column("SINCE"): lambda one: words.utc(one.since) or "-",
+    _SINCE: lambda _: "",  # its cell needs the time zone of the page
     NOTE_COLUMN: lambda one: one.note,
 }
 _ONLY_WIDE = ("METHOD", "PHASE", "SINCE")
 _ONLY_IF_FILLED = ("DOWN", "BACK TO K3S", "NOTE")
 
 
-def _fixes(lines: Sequence[Fix]) -> list[Block]:
+def fix_blocks(lines: Sequence[Fix]) -> list[Block]:
     if any(line.text for line in lines):
         return [block for line in lines for block in drawing_fixes.blocks(line, "   ")]
     return [Verbatim(tuple(f"    {line}" for line in lines))]  # a part of a file
 
 
-def _facts_table(one: SubjectStatus) -> Table:
-    """The facts about the data of an app, one in each row."""
-    return Table((Column(one.name.upper()), Column("DETAILS", folds=True)), one.facts)
+def details_table(name: str, details: Sequence[tuple[str, str]]) -> Table:
+    """What is known about a subject, with one topic in each row."""
+    half = _LONGEST_TITLE // 2
+    title = f"{name[:half]}...{name[3 - half :]}" if len(name) > _LONGEST_TITLE else name
+    return Table((Column(title.upper()), Column("DETAILS", folds=True)), tuple(details))
 
 
 def _document(one: SubjectStatus) -> dict[str, Any]:

@@ -8,7 +8,7 @@ from datetime import datetime, tzinfo
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.status import app_facts, next_commands, open_warnings, serving
+from portkey_migrate.commands.report.status import app_facts, next_commands, open_warnings, serving, turns
 from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackOutlook
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus, waiting_apps
 from portkey_migrate.core import soaks
@@ -48,7 +48,8 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     known = {one.id: _MovesOfSubject(moving.get(one.id), last.get(one.id), snapshot.past.get(one.id)) for one in snapshot.subjects}
     rollbacks = serving.rollbacks(snapshot, guard)
     statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, rollbacks[subject.id]) for subject in snapshot.subjects]
-    statuses = [_with_trial(status, snapshot.trials.get(status.subject), now, tz) for status in statuses]
+    statuses = turns.without_early_refusals(statuses, only)
+    statuses = [one if one.subject in moving else _with_trial(one, snapshot.trials.get(one.subject), now, tz) for one in statuses]
     serving_: dict[str, int] = Counter()
     for serves, states in snapshot.serving.items():
         serving_[serving.CLUSTERS.get(serves, "unknown")] += sum(states.values())
@@ -221,8 +222,7 @@ def _note(subject: Any, moving: OpenTransition | None, last: Any, now: datetime,
     if moving is not None:
         transition = moving.transition
         number, name = moving.position
-        transition_text = f"{transition.leaves} -> {transition.reaches}" + (" (rollback)" if transition.direction == "back" else "")
-        position = f"{transition_text}, step {number} of {len(moving.rows)}, {name}"
+        position = f"{words.transition(transition)}, step {number} of {len(moving.rows)}, {name}"
         return f"stopped: {transition.error}; {position}" if transition.outcome == "parked" else position
     if last is not None and last.outcome in ("rolled-back", "blocked") and last.ended is not None:
         verb = "rolled back" if last.outcome == "rolled-back" else "refused"
@@ -271,7 +271,8 @@ def _headline(
     first = {one.subject: _first(one, known[one.moved_as], *when, locked=locked) for one in apps if one not in waiting}
     others = [one.subject for one in apps if known[one.moved_as].moving is not None and not first.get(one.subject)]
     is_asked = bool(others) and all(_is_at_a_question(known[id_].moving) for id_ in others)
-    label = "Unfinished move" if not locked else "Waiting for an answer" if is_asked else "Moving now"
+    unfinished = "rollback" if {_direction(known[id_].moving) for id_ in others if id_ in known} == {"rollback"} else "move"
+    label = f"Unfinished {unfinished}" if not locked else "Waiting for an answer" if is_asked else "Moving now"
     moving = f"{label}: {listed(others)}." if others else ""
     if all(moves.moving is None for moves in known.values()) and all(app.down_since is None for app in apps):
         moving = "No app is moving."
@@ -301,14 +302,14 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
     parked = moving is not None and moving.transition.outcome == "parked"
     if one.serves == "nobody":
         down = words.down_since(one.down_since, now, tz, one.down_seconds, one.budget) if one.down_since else "is down"
-        then = "The move has stopped and needs you." if parked else _running(moving) if locked else "The move is not finished."
-        return f"{one.subject} {down}: {serving.describe_writer(moving, past=known.past)}. {then}"
+        then = "has stopped and needs you" if parked else _running(moving) if locked else "is not finished"
+        return f"{one.subject} {down}: {serving.describe_writer(moving, past=known.past)}. The {_direction(moving)} {then}."
     if moving is not None and parked and outages.is_commit(moving.transition):
         return f"The commit of {one.subject} has stopped and needs you. Its users stay on Talos; `migrate guard` checks that it answers."
     if moving is not None and parked and moving.transition.direction == "back" and one.serves == "Talos":
         return f"The rollback of {one.subject} has stopped and needs you. Its users stay on Talos."
     if parked:
-        return f"The move of {one.subject} has stopped and needs you. It is unknown whether users can reach the app."
+        return f"The {_direction(moving)} of {one.subject} has stopped and needs you. It is unknown whether users can reach the app."
     was_rolled_back = known.last is not None and known.last.by_itself and not known.last.gives_up_rollback
     if moving is None and was_rolled_back and known.past is not None and not is_declined_downtime(known.last.why):
         from portkey_migrate.commands.report import failures
@@ -323,7 +324,11 @@ def _is_at_a_question(moving: OpenTransition | None) -> bool:
 
 
 def _running(moving: OpenTransition | None) -> str:
-    return "The move waits for an answer." if _is_at_a_question(moving) else "The move is running."
+    return "waits for an answer" if _is_at_a_question(moving) else "is running"
+
+
+def _direction(moving: OpenTransition | None) -> str:
+    return "rollback" if moving is not None and moving.transition.direction == "back" else "move"
 
 
 def _running_command(lock: Any, now: datetime, tz: tzinfo | None) -> str:
@@ -353,7 +358,7 @@ def _interrupted(snapshot: Any, one: OpenTransition, now: datetime, tz: tzinfo |
     who = f"{who}@{last.host}" if last is not None and last.who == who else who
     open_ = one.unconfirmed_row
     number = number if open_ is None else one.rows.index(open_) + 1  # the rows of a batch are sent together
-    start = f"Interrupted: {transition.subject} {transition.leaves} -> {transition.reaches} by {who}, step {number} of {len(one.rows)}"
+    start = f"Interrupted: {transition.subject} {words.transition(transition)} by {who}, step {number} of {len(one.rows)}"
     if open_ is None or open_.sent_at is None:
         return f"{start} ({name}) not started. Run the same command to continue."
     result = "accepted, result not confirmed yet" if open_.reply == "ok" else "no reply"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table, Verbatim
-from portkey_migrate.commands.report.status.status import Report, SubjectStatus
+from portkey_migrate.commands.report.drawing.pages import Block, Line
+from portkey_migrate.commands.report.status.status import Report, SubjectStatus, details_table, fix_blocks
 
 
 class SubjectPage(NamedTuple):
@@ -27,9 +27,9 @@ class SubjectPage(NamedTuple):
         out: list[Block] = [Line(report.head)]
         out += [Line(sentence) for sentence in (words.world(report.world), words.untrusted(report.untrusted)) if sentence]
         out += [Line(self._headline(), strong=True), Line()]
-        out.append(Table((Column(status.subject.partition("/")[2].upper()), Column("DETAILS", folds=True)), tuple(self._details())))
+        out.append(details_table(status.name, self._details()))
         if status.fixes:
-            out += [Line(), Line("To fix it:"), Verbatim(tuple(f"    {line}" for line in status.fixes))]
+            out += [Line(), Line("To fix it:"), *fix_blocks(status.fixes)]
         return [*out, *report.next_blocks()]
 
     def _headline(self) -> str:

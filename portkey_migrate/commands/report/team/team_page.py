@@ -6,23 +6,22 @@ It contains what the journal has recorded and what the plan says. What neither k
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from datetime import datetime, timedelta, tzinfo
+from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
 from portkey_migrate.commands.report.plan import plan_items
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.serving import k3s_of
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus
 from portkey_migrate.commands.report.team import user_notices
+from portkey_migrate.commands.report.team.timeline import Timeline, build_timeline
 from portkey_migrate.commands.report.team.user_notices import UserNotices
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.plan import rules
-from portkey_migrate.core.text import duration
-from portkey_migrate.journal import outages, waits
+from portkey_migrate.core.text import MINUTE, count
+from portkey_migrate.journal import outages
 from portkey_migrate.journal.way_back import K3s
 from portkey_migrate.moves.kinds import lifecycle
 
@@ -30,98 +29,6 @@ if TYPE_CHECKING:
     from portkey_migrate.core.model import Plan
     from portkey_migrate.journal.guard_file import GuardRecord
     from portkey_migrate.journal.read import Snapshot
-
-# ---- the timeline ----
-# It shows when each phase, app and node was moved, and when users were down. Positions are percentages of its width.
-
-_HOUR = timedelta(hours=1)
-_DAY = timedelta(days=1)
-_STEPS = (_HOUR / 6, _HOUR / 2, _HOUR, 3 * _HOUR, 6 * _HOUR, 12 * _HOUR, _DAY, 2 * _DAY, 7 * _DAY, 14 * _DAY, 28 * _DAY)
-_MOST_TICKS = 6  # more dates do not fit on a phone
-
-
-class Bar(NamedTuple):
-    """A period in one row."""
-
-    kind: str  # moved | soak | down | back
-    start: float
-    width: float
-    text: str
-
-
-class Row(NamedTuple):
-    subject: str
-    bars: tuple[Bar, ...]
-    downtime: str  # "1m 08s"; "": none is recorded
-
-    @property
-    def text(self) -> str:
-        """The row as a sentence, for readers who cannot see it."""
-        return f"{arguments(self.subject)}: " + "; ".join(bar.text for bar in self.bars)
-
-
-class Timeline(NamedTuple):
-    rows: tuple[Row, ...]
-    ticks: tuple[tuple[float, str], ...]
-    now: float
-
-
-def build_timeline(subjects: Sequence[SubjectStatus], moves: Mapping[str, Sequence[Any]], now: datetime, tz: tzinfo | None) -> Timeline | None:
-    """None: nothing has moved. `moves`: the transitions of each subject, the oldest first."""
-    moved = [(status, moves[status.subject]) for status in subjects if moves.get(status.subject)]
-    if not moved:
-        return None
-    start = min(transitions[0].begun for _, transitions in moved)
-    end = max([now, *(status.soak_until for status, _ in moved if status.soak_until is not None and status.soaks)])
-    scale = _Scale(start, max(end, start + _HOUR), tz)
-    return Timeline(tuple(_row(status, transitions, scale, now) for status, transitions in moved), scale.ticks(), scale.position(now))
-
-
-class _Scale:
-    def __init__(self, start: datetime, end: datetime, tz: tzinfo | None) -> None:
-        self.start, self.end, self.tz = start, end, tz
-
-    def position(self, at: datetime) -> float:
-        return round(100 * (at - self.start) / (self.end - self.start), 2)
-
-    def bar(self, kind: str, start: datetime, end: datetime, text: str) -> Bar:
-        return Bar(kind, self.position(start), round(self.position(end) - self.position(start), 2), text)
-
-    def moment(self, at: datetime) -> str:
-        return at.astimezone(self.tz).strftime("%a %-d %b %H:%M")
-
-    def ticks(self) -> tuple[tuple[float, str], ...]:
-        """Round local times, each with its label."""
-        step = next((candidate for candidate in _STEPS if (self.end - self.start) / candidate <= _MOST_TICKS), _STEPS[-1])
-        at = self.start.astimezone(self.tz).replace(hour=0, minute=0, second=0, microsecond=0)
-        label = "%-d %b" if step >= _DAY else "%H:%M" if self.end - self.start < _DAY else "%a %H:%M"
-        out = []
-        while at <= self.end:
-            if at >= self.start:
-                out.append((self.position(at), at.strftime(label)))
-            at += step
-        return tuple(out)
-
-
-def _row(status: SubjectStatus, transitions: Sequence[Any], scale: _Scale, now: datetime) -> Row:
-    begun, ended = transitions[0].begun, transitions[-1].ended if status.symbol != "◐" else None
-    end = ended or now
-    text = f"moved from {scale.moment(begun)} to {scale.moment(ended)}" if ended else f"moving since {scale.moment(begun)}"
-    bars = [scale.bar("moved", begun, end, text)]
-    if status.soaks and status.soak_until is not None:
-        bars.append(scale.bar("soak", end, status.soak_until, f"soaks until {scale.moment(status.soak_until)}"))
-    back = [move for move in transitions if move.direction == "back"]
-    bars += [scale.bar("back", move.begun, move.ended or now, f"rolled back {scale.moment(move.begun)}") for move in back]
-    down = outages.outages(transitions)
-    for outage in down:
-        until = outage.until or now
-        for_ = duration(outage.seconds(now))
-        bars.append(scale.bar("down", outage.since, until, f"down {scale.moment(outage.since)} for {for_}{'' if outage.until else ' so far'}"))
-    total = sum(outage.seconds(now) for outage in down)
-    return Row(status.subject, tuple(bars), duration(total) if down else "")
-
-
-# ---- the page ----
 
 #: The clusters in the order of the map.
 CLUSTERS = ("K3s", "Talos", "nobody", "unknown")
@@ -166,49 +73,17 @@ class TeamPage(NamedTuple):
         """What a phone shows only on request: closed phases, and the apps and nodes that are done."""
         return frozenset(status.subject for status in (*self.apps, *self.nodes, *(phase.status for phase in self.phases)) if status.symbol == "✔")
 
-    def names(self) -> list[str]:
-        return self.report.names()
-
-    def document(self) -> dict[str, Any]:
-        return {
-            **self.report.document(),
-            "users": self.users.document(),
-            "rollback": list(self.rollback),
-            "acceptedWarnings": [
-                {"rule": warning.rule, "phase": warning.phase, "message": warning.message, "reason": warning.reason} for warning in self.accepted
-            ],
-        }
-
-    def blocks(self, *, wide: bool) -> list[Block]:
-        blocks = self.report.blocks(wide=wide)
-        headline = next(n for n, block in enumerate(blocks) if isinstance(block, Line) and block.strong)  # after the warnings about the journal
-        return [*blocks[:headline], *self._for_users(), *blocks[headline:], *self._for_the_team()]
-
-    def _for_users(self) -> list[Block]:
-        out: list[Block] = [Line(f"{self.users.headline}.", strong=True), *(Line(sentence) for sentence in self.users.sentences)]
-        for down in self.users.down:
-            until = f"expected back by {self.clock(down.until)}." if down.until else f"end unknown. {down.why_unknown}"
-            out.append(Line(f"{down.app}: down since {self.clock(down.since)}, {until} {down.notice or self.no_notice}"))
-        out += [Line(sentence) for sentence in self.past]
-        rows = tuple((move.app, self.when(move), move.notice or self.no_notice) for move in self.users.next)
-        columns = (Column("MOVES NEXT"), Column("WHEN"), Column("WHAT USERS NOTICE", folds=True, below=True))
-        return [*out, Line(), Table(columns, rows), Line()] if rows else out
-
-    def _for_the_team(self) -> list[Block]:
-        out: list[Block] = [Line(), *(Line(sentence) for sentence in self.rollback)]
-        for app in self.apps:
-            out += [Line(f"Last downtime of {app.name}: {text}.") for topic, text in app.facts if topic == waits.TOPIC]
-        if self.plan_error:
-            out.append(Line(self.plan_error))
-        return [*out, *(Line(f"Accepted warning {warning.rule} ({warning.reason}): {warning.message}") for warning in self.accepted)]
-
     @property
     def past(self) -> list[str]:
         """For users who noticed an outage and look at the page afterwards."""
         out = []
         for outage in self.users.past:
-            since, until = self.clock(outage.since), self.clock(outage.until)
-            out.append(f"{outage.app} was down {f'from {since} to {until}' if since != until else f'at {since}, for less than a minute'}.")
+            since = self.clock(outage.since)
+            is_short = (outage.until - outage.since).total_seconds() < MINUTE
+            period = f"at {since}, for less than a minute" if is_short else f"from {since} to {self.clock(outage.until)}"
+            out.append(f"{outage.app} was down {period}.")
+        if self.users.earlier:
+            out.append(f"The last 24 hours had {count(self.users.earlier, 'earlier downtime')}.")
         return [*out, *(f"The move of {app} was undone and will be tried again." for app in self.users.undone)]
 
     @property

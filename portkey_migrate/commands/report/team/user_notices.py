@@ -61,6 +61,7 @@ class UserNotices(NamedTuple):
     past: tuple[PastOutage, ...]
     undone: tuple[str, ...]  # apps that were moved back after such an outage
     coming: tuple[ComingMove, ...]
+    earlier: int = 0  # recent outages that `past` has no room for
 
     @property
     def next(self) -> tuple[ComingMove, ...]:
@@ -101,7 +102,7 @@ def build(report: Report, plan: Plan | None, moves: Mapping[str, Sequence[Any]],
     sentences = _sentences(report, down, uncertain)
     if running and _drains(moves):
         sentences.append("A machine is being replaced, so apps can be unavailable for a moment.")
-    return UserNotices(state, headline, tuple(sentences), tuple(down), tuple(past), undone, coming)
+    return UserNotices(state, headline, tuple(sentences), tuple(down), tuple(past), undone, coming, len(ended) - len(past))
 
 
 def clock(at: datetime, now: datetime, tz: tzinfo | None) -> str:

@@ -52,6 +52,7 @@ def set_up(connections: Connections, reference: str, ask: AskPassphrase, file: P
 
 def back_up(session: Session, file: Path | None, passphrase: str) -> list[str]:
     """Stores a copy in the clusters, and in `file`. That is also written if the clusters do not answer, or know a newer journal."""
+    session.command.words = "state backup"
     copies, lines = session.copies, list[str]()
     try:
         session.clusters()

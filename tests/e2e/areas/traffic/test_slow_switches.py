@@ -140,5 +140,5 @@ def test_count_of_a_downtime_over_the_wait_fits_that_of_the_clients(case, slow_s
     assert 0 < counted["waited"] <= len(waits) + 2 * OWN_REQUESTS  # a client also waits for the app's answer
     assert 5 <= counted["longest_wait"] <= max(waits) + 1
     for screen in (output, case.migrate("history"), case.migrate("report")):
-        assert f"{counted['given_up']} failed" in screen
+        assert f"; {counted['given_up']} other" in screen
     assert list(user.faulty_writes()) == []

@@ -164,7 +164,7 @@ def with_fences(app: str, inventory: AppInventory, context: Context) -> AppInven
     mounted_by_others = {claim for neighbour in neighbours(context, inventory) for claim in neighbour.claims} if shares else set()
     fences = {side: kind_of_fence(context, side, installed=inventory.installed) for side in ("source", "target")}
     if inventory.replicated and BY_QUOTA in fences.values():  # a quota cannot tell the Pods of a replica from those of the app
-        raise Blocked(f"{app} has a cluster of CloudNativePG, which moves only with Kubernetes 1.30 or newer", why="upgrade K3s first")
+        raise Blocked(f"{app} has a CloudNativePG cluster, which moves only with Kubernetes 1.30 or newer", why="upgrade K3s first")
     return replace(
         inventory,
         own_name=own_name(app),

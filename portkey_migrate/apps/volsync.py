@@ -46,12 +46,12 @@ def saved_snapshot(status: object, *, new: bool = False) -> CheckResult:
     """
     result, logs = value_at(status, "latestMoverStatus.result"), value_at(status, "latestMoverStatus.logs") or ""
     if result != "Successful":
-        return block(f"the newest sync of VolSync ended with {result}", result=result)
+        return block(f"the latest VolSync sync ended with {result}", result=result)
     if nothing := _NOTHING.search(logs) or (None if new else _NEW.search(logs)):
         return block(f"VolSync reports Successful, but its log says {nothing.group(0)!r}", result=result)
     if found := _SAVED.search(logs):
         return ok(f"restic snapshot {found[1]}", snapshot=found[1])
-    return unknown("the log of VolSync does not say that a snapshot was saved")
+    return unknown("the VolSync log does not say that a snapshot was saved")
 
 
 def last_sync_start(status: Mapping[str, object]) -> float | None:

@@ -72,7 +72,7 @@ def _notify(address: str, title: str, text: str) -> None:
     asset = apprise.AppriseAsset(app_id="migrate", app_desc="migrate", image_url_mask="", image_url_logo="")
     channel = apprise.Apprise(asset=asset)
     if not channel.add(address):
-        raise SendFailed("apprise does not know this kind of address")
+        raise SendFailed("apprise does not know this kind of URL")
     if not channel.notify(body=text, title=title, body_format=apprise.NotifyFormat.TEXT):
         raise SendFailed("the service refused the message or did not answer")
 
@@ -90,7 +90,7 @@ def _silence(address: str, job: Mapping[str, Any], known: str) -> str:
     }
     url = urlsplit(address)
     if url.scheme not in ("http", "https"):
-        raise SendFailed("the address should begin with http:// or https://")
+        raise SendFailed("the URL should begin with http:// or https://")
     login, _, host = url.netloc.rpartition("@")
     headers = {"Content-Type": "application/json"}
     if login:

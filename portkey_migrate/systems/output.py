@@ -13,7 +13,7 @@ _QUOTED = 200  # characters
 def not_understood(what: str, program: str, output: str | None) -> Unreachable:
     """The error for an answer to a question about `what`. `output`: None if it can contain secrets."""
     printed = "something unexpected" if output is None else ascii(output[:_QUOTED]) if output.strip() else "nothing"
-    return Unreachable(f"the answer of {program} about {what} is not understood", why=f"it has printed {printed}")
+    return Unreachable(f"the answer of {program} about {what} could not be parsed", why=f"it printed {printed}")
 
 
 @contextmanager

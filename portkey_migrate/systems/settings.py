@@ -229,7 +229,7 @@ class Settings:
         for channel, reference in values.items() if isinstance(values, Mapping) else [("", values)]:
             if not isinstance(reference, str) or not reference.startswith(("env:", "file:", "cmd:")):
                 where = f"notify.{channel}" if channel else "notify"
-                raise self._invalid(f"{where} is not a reference to an address", 'notify: {CHANNEL: "env:NAME"}, or file:PATH or cmd:COMMAND')
+                raise self._invalid(f"{where} is not a reference to a URL", 'notify: {CHANNEL: "env:NAME"}, or file:PATH or cmd:COMMAND')
         return {str(channel): reference for channel, reference in values.items()}
 
     def alertmanager(self) -> AlertmanagerSettings | None:
@@ -266,12 +266,12 @@ class Settings:
         words = values.get("ssh", list(_SSH)) if isinstance(values, Mapping) and set(values) <= {"ssh", "sudo"} else None
         line = 'hosts: {ssh: [ssh, "root@{address}"]}, with sudo: true for another user, or hosts: {agent: true}'
         if not isinstance(words, list) or not words or not all(isinstance(word, (str, int)) for word in words):
-            raise self._invalid("hosts should say how the machines of K3s are reached", line)
+            raise self._invalid("hosts should say how the K3s nodes are reached", line)
         text = tuple(map(str, words))
         if Path(text[0]).name != "ssh":  # `migrate` adds options of ssh after the first word
             raise self._invalid("hosts.ssh should begin with ssh", line)
         if not any(_names_machine(word) for word in text):
-            raise self._invalid("hosts.ssh should contain {address} or {name}, which stand for the machine", line)
+            raise self._invalid("hosts.ssh should contain {address} or {name}, which stand for the node", line)
         sudo = values.get("sudo", False)
         if not isinstance(sudo, bool):
             raise self._invalid("hosts.sudo should be true or false", line)

@@ -66,7 +66,7 @@ def _of_move(context: Context, app: App) -> list[CheckResult]:
     if not app.after_start:
         return []
     what = needs_you(app.name, app.after_start, "after each start")
-    return [*_wrong_names(context, app), _announcement(context, f"{what}. A rollback needs you too, also an automatic one")]
+    return [*_wrong_names(context, app), _announcement(context, f"{what}. A rollback needs you too, even an automatic one")]
 
 
 def _of_drain(context: Context, node: str) -> list[CheckResult]:
@@ -112,11 +112,11 @@ def _missing_entries(context: Context, app: App) -> Iterator[CheckResult]:
     if not servers:
         return
     what = (
-        f"{app.name} starts sealed, also in an automatic rollback, and nothing was found that unseals it. "
+        f"{app.name} starts sealed, even in an automatic rollback, and nothing was found that unseals it. "
         f"To be asked for that, add the lines from `migrate preflight {arguments(context.subject)}` to the plan"
     )
     fix = [
-        FileEdit(f"unless a program unseals it (`after-start: []`), add this to `{app.name}:` in {app.where}, indented like `method`:"),
+        FileEdit(f"unless something unseals it (`after-start: []`), add this to `{app.name}:` in {app.where}, indented like `method`:"),
         *file_lines(*plan_lines(server.after_start for server in servers)),
     ]
     yield _announcement(context, what).changed(fix=fix)

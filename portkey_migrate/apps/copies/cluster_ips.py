@@ -30,7 +30,7 @@ def with_cluster_ip(service: Ref, content: Fields, context: Context) -> Fields:
 def fix_for_cluster_ip(refusal: SendRefused) -> str:
     """The remedy if Talos refuses an address that seemed to be free."""
     if "provided IP is already allocated" in refusal.message:
-        return "another Service of Talos has just got this address. Repeat the command"
+        return "another Service on Talos has just taken this IP address. Repeat the command"
     if "failed to allocate IP" in refusal.message:
-        return "write the Service network of Talos as `services` below `target` in phases/migration.yaml, and repeat the command"
+        return "set the Service CIDR of Talos as `services` under `target` in phases/migration.yaml, and repeat the command"
     return ""

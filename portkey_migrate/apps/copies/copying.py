@@ -97,7 +97,7 @@ class CopyObject(StepOnTalos):
         has_content = contains(observed.object, without_settings_of_engines(content))
         if matches(observed.object, self._stopped(context)) and (self._stopped(context) or has_content):
             return {}
-        raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is on the target already, with other values", why="delete it there")
+        raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} already exists on Talos with different values", why="delete it there")
 
     def sent_only(self, context: Context) -> Fields:
         """Of a custom resource, the journal gets only the labels and a digest. The copy has the version in which the original was read."""
@@ -132,7 +132,7 @@ class CopyObject(StepOnTalos):
         """The field paths and values that a copy would get now."""
         original = context.get(self._original).object
         if original is None:
-            raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is not on the source any more")
+            raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} no longer exists on K3s")
         if self.object_kind in WORKLOADS:
             key = ObjectKey(self.object_kind, self.namespace, self.object)
             original = in_local_time(key, with_node_names(context, self.object_kind, original), context.inventory)
@@ -198,17 +198,17 @@ def _without_folders(volumes: Sequence[Mapping[str, Any]], folders: Collection[s
     settled_by=("time",),
 )
 def kinds_are_served(context: Context) -> CheckResult:
-    """The target serves each custom resource that the move creates, in the version in which K3s has it."""
+    """Talos serves each custom resource that the move creates, in the version in which K3s has it."""
     examples = {name.partition("/")[0]: name for name in reversed(list(_created_objects(context)))}
     custom = sorted(kind for kind in examples if not is_kubernetes_group(group_and_kind(kind)[0]))
     if not context.has_target:
         if not context.plan.moves_at_once or not custom:
-            return skip("the target does not exist yet", cluster="target")
+            return skip("the Talos cluster does not exist yet", cluster="target")
         tasks = tasks_before(context, context.subject)
         if unplanned := [kind for kind in custom if not task_for_kind(tasks, kind)]:
-            fix = "let a task of the plan install their definitions on Talos, or add the objects to the app's `leave-behind`"
-            return warn(f"the app can start on Talos only if that serves {listed(unplanned)}", fix, cluster="target")
-        return ok(f"the plan installs the definitions of {listed(custom)}", cluster="target")
+            fix = "let a task of the plan install their CRDs on Talos, or add the objects to the app's `leave-behind`"
+            return warn(f"the app can start on Talos only if Talos serves {listed(unplanned)}", fix, cluster="target")
+        return ok(f"the plan installs the CRDs for {listed(custom)}", cluster="target")
     missing = {kind: problem for kind in custom if (problem := _problem(kind, context))}
     problems = {kind: problem for kind, problem in missing.items() if not task_for_kind(context.tasks_ahead, kind)}
     if missing and not problems:
@@ -216,8 +216,8 @@ def kinds_are_served(context: Context) -> CheckResult:
     values = {"value": len(problems), "threshold": 0, "cluster": "target"}
     if problems:
         names = ", ".join(examples[kind] for kind in problems)
-        return block("; ".join(problems.values()), Fix("install what defines it on Talos, or add to the app's `leave-behind`", names), **values)
-    return ok(f"the target serves {listed(custom)}" if custom else "the move creates no custom resource", **values)
+        return block("; ".join(problems.values()), Fix("install the CRD on Talos, or add to the app's `leave-behind`", names), **values)
+    return ok(f"Talos serves {listed(custom)}" if custom else "the move creates no custom resource", **values)
 
 
 def _created_objects(context: Context) -> Iterator[str]:
@@ -242,4 +242,4 @@ def _problem(kind: str, context: Context) -> str:
     # Argo CD applies the version that Git names.
     is_copied = any(name.startswith(f"{kind}/") for name in inventory_of(context).objects)
     wanted = kube_of(context, "source").api_versions(kind)[0] if is_copied else served[0]
-    return "" if wanted in served else f"the target serves {kind} only as {', '.join(served)}, and K3s has it as {wanted}"
+    return "" if wanted in served else f"Talos serves {kind} only as {', '.join(served)}, and K3s has it as {wanted}"

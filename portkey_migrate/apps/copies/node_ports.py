@@ -94,7 +94,7 @@ def fix_for_node_port(refusal: SendRefused) -> str:
     if "port is already allocated" not in refusal.message:
         return ""
     return (
-        "Kubernetes keeps a node port reserved if two changes of a Service meet, and frees it within 10 minutes. Try again then. "
+        "Kubernetes keeps a node port reserved if two updates of a Service conflict, and frees it within 10 minutes. Try again then. "
         "If another Service on Talos has taken the port, give that one another `nodePort`"
     )
 

@@ -137,8 +137,8 @@ class GitOps:
         """The folder for the clusters as they are now. Raises `Blocked` if there is none."""
         folder = self.folder(folder_request(context, self.folder_kinds, is_live=is_live))
         if folder is None:
-            why = f"the plan has `gitops: {self.name}` for Talos, and that deploys no app or component of the plan on K3s"
-            raise Blocked("Talos needs no folder in Git", why=why, hint="migrate status")
+            why = f"the plan has `gitops: {self.name}` for Talos, but that engine deploys no app or component of the plan on K3s"
+            raise Blocked("Talos needs no directory in Git", why=why, hint="migrate status")
         return folder
 
 
@@ -201,5 +201,5 @@ def _refuse_other_ingress(inventory: AppInventory, context: Context) -> None:
     for ingress in changing_class(inventory):
         annotations = value_at(context.get(ingress).object, "metadata.annotations") or {}
         if own := sorted(key for key in annotations if key.startswith(_OF_A_CONTROLLER)):
-            what = f"Ingress {ingress.name} has the annotation {own[0]} for {source.name}, and the target has {target.name}"
+            what = f"Ingress {ingress.name} has the annotation {own[0]} for {source.name}, and Talos has {target.name}"
             raise Blocked(what, why=f"remove the annotation, or install {source.name} on Talos and name it in phases/migration.yaml")

@@ -113,7 +113,7 @@ class TalosFolder:
 def advice_on_inline_settings(checkout: Checkout, url: str) -> list[str]:
     """For a folder that lacks some."""
     obstacle = checkout.obstacle(url)
-    return [f"The files would have each setting that is unencrypted in your repository, but {obstacle}"] if obstacle else []
+    return [f"The files would include every setting that is unencrypted in your repository, but {obstacle}"] if obstacle else []
 
 
 def _text(manifest: Object, comment: str = "") -> str:
@@ -127,8 +127,8 @@ def locate(chosen: str, beside: str, deployed: Iterable[str]) -> Location:
     for top in candidates:
         if top.name and not any(path.is_relative_to(top) for path in taken):
             return Location(str(top).removeprefix("/"), is_hidden=any(top.is_relative_to(path) for path in taken))
-    what = f"Talos cannot get the folder {str(candidates[0]).removeprefix('/') or '.'} in Git, because a cluster deploys files from it"
-    raise Blocked(what, fix=Fix("name an unused folder in phases/migration.yaml", "target: {git-folder: PATH}"), hint="migrate git")
+    what = f"Talos cannot use the directory {str(candidates[0]).removeprefix('/') or '.'} in Git, because a cluster deploys files from it"
+    raise Blocked(what, fix=Fix("name an unused directory in phases/migration.yaml", "target: {git-folder: PATH}"), hint="migrate git")
 
 
 def path_of(root: Object) -> str:

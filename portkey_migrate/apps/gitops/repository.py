@@ -98,7 +98,7 @@ class Checkout(System):
         if not self._folder:
             return "the setting `repo` names no checkout"
         if self._remotes.code:
-            return f"Git says of {self._folder}: {' '.join(self._remotes.stderr.split())}"
+            return f"Git reports for {self._folder}: {' '.join(self._remotes.stderr.split())}"
         names = {name_of(line.split()[1]) for line in self._remotes.stdout.splitlines() if line.split()[1:]}
         if url and names and name_of(url) not in names:
             return f"{self._folder} has no remote with the name of the repository, {name_of(url)}"

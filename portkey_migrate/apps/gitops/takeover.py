@@ -61,9 +61,9 @@ TAKEOVER_TASK = Method(
     _forward,
     _back,
     words={
-        "moves": "lets Talos deploy its own folder in Git",
-        "back": "Talos no longer follows that folder, and deletes nothing",
-        "stays": f"Talos keeps {ROOT} and what that has created, which goes on following Git",
+        "moves": "lets Talos deploy its own directory in Git",
+        "back": "Talos no longer follows that directory, and deletes nothing",
+        "stays": f"Talos keeps {ROOT} and the objects it created, which keep following Git",
         "data": "none",
     },
     kind="task",
@@ -93,7 +93,7 @@ def git_has_the_folder(context: Context) -> CheckResult:
 
 @check(for_tasks=True, real_case=_REAL_CASE, reads=("target",), timeout=600.0, sources="facts/flux#results")
 def git_deploys_the_folder(context: Context) -> CheckResult:
-    """GitOps on Talos has applied the root object from Git, and all that this deploys."""
+    """GitOps on Talos has applied the root object from Git, and everything that it deploys."""
     return engine_of(context).folder_is_applied(context)
 
 
@@ -118,7 +118,7 @@ def not_from_git(context: Context) -> Iterator[tuple[str, str]]:
     try:
         on_talos = objects_on_talos(context, engine.folder_kinds)
         yield from engine.loose_ends(on_talos)
-        yield from (("Helm release whose next upgrade stops an app, with 0 replicas", name) for name in releases_with_zero_replicas(context))
+        yield from (("Helm release with 0 replicas, whose next upgrade stops an app", name) for name in releases_with_zero_replicas(context))
         for root in (key for key in on_talos if key.name == ROOT):
             notes = json.loads(value_at(context.get(Ref("target", "ConfigMap", root.namespace, ROOT)).object, "data.notes") or "{}")
             yield from ((reason, name) for reason, names in notes.items() for name in names)

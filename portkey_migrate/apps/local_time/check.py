@@ -37,7 +37,7 @@ def local_time_is_kept(context: Context) -> CheckResult:
     """CronJobs, and Pods that mount the time zone of their node, have the same local time on Talos as on K3s."""
     inventory = inventory_of(context)
     if inventory.installed:
-        return skip("Talos has its own definition of the app", cluster="source")
+        return skip("Talos has its own manifests for the app", cluster="source")
     results: list[CheckResult] = []
     for member in inventory.members:
         key = ObjectKey(member.kind, member.namespace, member.name)
@@ -75,7 +75,7 @@ def _of_schedule(context: Context, key: ObjectKey, cron_job: Spec) -> Iterator[C
     is_copied = str(key) in inventory.objects
     if not zone:
         if _has_run_in_another_zone(cron_job):
-            what = f"CronJob {key.name} would run at other hours on Talos: its last run does not fit its schedule in UTC"
+            what = f"CronJob {key.name} would run at different times on Talos: its last run does not fit its schedule in UTC"
             yield report(context, _LOSS, [f"{key.namespace}/{key.name}"], what, name_the_zone(context))
     elif is_copied and _is_outdated(context):
         yield report(
@@ -87,7 +87,7 @@ def _of_schedule(context: Context, key: ObjectKey, cron_job: Spec) -> Iterator[C
         what = f"CronJob {key.name} would follow UTC on Talos instead of {zone}, which can also repeat or skip one run"
         yield report(context, _LOSS, [f"{key.namespace}/{key.name}"], what, set_time_zone(key, zone))
     elif comes_from_git(key, inventory):
-        yield warn(f"CronJob {key.name} keeps {zone} on Talos, but not if Flux creates it anew, as in a rebuild", set_time_zone(key, zone))
+        yield warn(f"CronJob {key.name} keeps {zone} on Talos, but not if Flux recreates it, as in a rebuild", set_time_zone(key, zone))
     elif str(key) in inventory.zone_mounts:  # the owner has to change its manifest anyway
         yield warn(f"CronJob {key.name} gets `timeZone: {zone}`", set_time_zone(key, zone, "in your manifest"))
     else:
@@ -119,7 +119,7 @@ def _of_mounts(context: Context, key: ObjectKey, spec: Spec) -> Iterator[CheckRe
         yield report(context, _LOSS, [mount], f"{key.name} was prepared without the time zone {zone}", name_the_zone(context))
     elif rule := _other_rule(context, key, readers, zone):
         what = f"{key.name} has the time zone {rule} from its node, which is not the {zone} of the plan"
-        fix = f"give its containers the variable TZ with the value `{rule}`, or correct `source.timezone` in phases/migration.yaml"
+        fix = f"give its containers the environment variable TZ with the value `{rule}`, or correct `source.timezone` in phases/migration.yaml"
         yield report(context, _LOSS, [mount], what, fix)
     elif is_carried:
         yield from _of_carried(context, key, spec, volumes)

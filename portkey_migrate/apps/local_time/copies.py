@@ -89,7 +89,7 @@ class MakeZoneFiles(Step):
             return {MADE_BY_FIELD: context.key}
         if all(value_at(observed.object, path) == value for path, value in self.sent_only(context).items()):
             return {}
-        raise Blocked(f"ConfigMap {self.namespace}/{config_map_of(self._key)} is on the target already, with other values", why="delete it there")
+        raise Blocked(f"ConfigMap {self.namespace}/{config_map_of(self._key)} already exists on Talos with different values", why="delete it there")
 
     def sent_only(self, context: Context) -> Fields:
         zone = inventory_of(context).timezone

@@ -19,11 +19,11 @@ def name_the_zone(context: Context) -> list[Fix]:
     if context.plan.source.timezone:
         return [Fix("prepare the app again, with the zone that the plan has now", back_to_planned(context.subject))]
     where = "add `timezone: NAME` below `source:` in phases/migration.yaml"
-    return [FileEdit(f"{where}. `timedatectl` on the server of K3s shows the name, and so does this, as its administrator", "migrate init")]
+    return [FileEdit(f"{where}. `timedatectl` on the K3s server shows the name, and so does this command, as a K3s administrator", "migrate init")]
 
 
 def set_time_zone(cron_job: ObjectKey, zone: str, where: str = "in Git") -> list[Fix]:
-    return [FileEdit(f"{where}, add to the `spec` of CronJob {cron_job.name}, which changes no run on K3s", f"timeZone: {zone}")]
+    return [FileEdit(f"{where}, add this to the `spec` of CronJob {cron_job.name} (its run times on K3s stay the same)", f"timeZone: {zone}")]
 
 
 def mount_a_config_map(context: Context, workload: ObjectKey, spec: Spec, zone: str) -> list[Fix]:

@@ -70,7 +70,7 @@ def subject_of_the_platform(plan: Plan) -> str:
     timeout=2 * _SETTLING,
 )
 def objects_are_healthy(context: Context) -> CheckResult:
-    """Each custom resource of the app that was `Ready`, `Synced` or the like on K3s is so on Talos. Before the move, those for Secrets count."""
+    """Each custom resource of the app that was `Ready`, `Synced` or the like on K3s is so on Talos. Before the move, only those for Secrets count."""
     return health_of_app(context.subject, context.inventory, context) if context.inventory is not None else health_of_the_platform(context)
 
 
@@ -115,7 +115,7 @@ def _compare(expected: Mapping[ObjectKey, Sequence[str]], subject: str, context:
         return not_yet(unsettled.text, watch, "its controller", cluster="target", **{RETRY_AFTER: 1.0})
     results = [warn(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints")] if unread else []
     for problem in problems:
-        fix = [*_remedy(problem.key, context)] if problem.key in found else f"install what makes this {short_kind(problem.key)} on Talos"
+        fix = [*_remedy(problem.key, context)] if problem.key in found else f"install whatever creates this {short_kind(problem.key)} on Talos"
         results.append(report(context, "unhealthy", [problem.name], problem.text, fix, subject=subject))
     result = worst_of(results, ok(f"{len(expected)} objects with conditions are as healthy as on K3s"))
     return result.changed(values={**result.values, UNHEALTHY: [problem.text for problem in open_], "cluster": "target"})
@@ -136,7 +136,7 @@ def problem_of(key: ObjectKey, types: Sequence[str], copy: Object | None, now: d
             words = visible(hide(str(condition.get("message") or condition.get("reason") or "")))[:_LONGEST_MESSAGE]
             said = f'its controller says "{words}"' if words else "no controller has reported on it"
             is_settled = condition.get("status") == "False" and _age(condition, now) > _SETTLING
-            return Problem(key, f"{name} was {type_} on K3s, and is not on Talos: {said}", is_settled)
+            return Problem(key, f"{name} was {type_} on K3s, but is not {type_} on Talos: {said}", is_settled)
     return None
 
 

@@ -176,10 +176,10 @@ _REPEAT_AFTER = 1.0
 
 @check(scenario="namespace-taken", reads=("target",), sources="facts/kubernetes#deleted-namespaces")
 def app_is_not_on_the_target(context: Context) -> CheckResult:
-    """The target has no workload, claim, route or Helm revision with the name of one of the app. Others can run in its namespaces."""
+    """Talos has no workload, PVC, route or Helm revision with the name of one of the app. Others can run in its namespaces."""
     inventory = inventory_of(context)
     if inventory.installed:
-        return skip("the app is installed on the target", cluster="target")
+        return skip("the app is installed on Talos", cluster="target")
     rooms = (_has_room(context, namespace) for namespace in inventory.namespaces)
     return first_problem(chain(rooms, other_revisions_on_talos(context)), none=skip("the app has no workload"))
 
@@ -187,11 +187,11 @@ def app_is_not_on_the_target(context: Context) -> CheckResult:
 def _has_room(context: Context, namespace: str) -> CheckResult:
     found, inventory = context.get(Ref("target", "Namespace", "", namespace)), inventory_of(context)
     if found.object is None:
-        return ok(f"namespace {namespace} is not on the target yet", value=0, threshold=0, cluster="target")
+        return ok(f"namespace {namespace} is not on Talos yet", value=0, threshold=0, cluster="target")
     if found.deleting:
         # After a rollback to `planned`, Kubernetes needs about 5 s to delete the namespace (facts/kubernetes#deleted-namespaces).
         watch = Ref("target", "Namespace", "", "")
-        return not_yet(f"namespace {namespace} on the target is being deleted", watch=watch, waits_for="Kubernetes to clean up", cluster="target")
+        return not_yet(f"namespace {namespace} on Talos is being deleted", watch=watch, waits_for="Kubernetes to clean up", cluster="target")
     refs = [member.ref("target") for member in inventory.members if member.kind in RUNS or member.stopped]
     reused = {f"{volume.namespace}/{volume.claim}" for volume in inventory.reused}  # `claim-name-is-free` compares these with their volumes
     refs += [Ref("target", "PersistentVolumeClaim", *claim.split("/")) for claim in inventory.own_claims if claim not in reused]
@@ -204,9 +204,9 @@ def _has_room(context: Context, namespace: str) -> CheckResult:
         return block(f"it runs on Talos already, and also on K3s: {', '.join(existing[:5])}", [adopt, "if that is another app, rename it"], **values)
     if existing:
         has_claim = any(ref.kind == "PersistentVolumeClaim" for ref in taken)
-        fix = f"{'save what the claim holds, which K3s may lack. Then ' if has_claim else ''}delete or rename these objects there"
-        return block(f"namespace {namespace} on the target already has {', '.join(existing[:5])}", fix, **values)
-    return ok(f"namespace {namespace} on the target has no object of the app", **values)
+        fix = f"{'save the data in the PVC, which K3s may lack. Then ' if has_claim else ''}delete or rename these objects there"
+        return block(f"namespace {namespace} on Talos already has {', '.join(existing[:5])}", fix, **values)
+    return ok(f"namespace {namespace} on Talos has no object of the app", **values)
 
 
 def _is_taken(context: Context, ref: Ref) -> bool:
@@ -218,7 +218,7 @@ def _is_taken(context: Context, ref: Ref) -> bool:
 
 @check(scenario="namespace-not-empty", when="moving", reads=("target",), sources="facts/kubernetes#deleted-namespaces")
 def namespace_is_empty(context: Context) -> CheckResult:
-    """The namespace on the target has only objects of this move, and a quota blocks new ones while it is deleted."""
+    """The namespace on Talos has only objects of this move, and a quota blocks new ones while it is deleted."""
     namespace = context.changing.name if context.changing is not None else inventory_of(context).namespaces[0]
     found = context.get(Ref("target", "Namespace", "", namespace)).object
     if found is not None and not value_at(found, MADE_BY_FIELD):
@@ -255,7 +255,7 @@ def _is_empty(context: Context, namespace: str) -> CheckResult:
         return unknown(f"it is unknown whether the namespace is empty: the role of `migrate` may not list {', '.join(unseen[:5])}", delete, **values)
     if any(limits.get(quota_key(kind)) != "0" for kind in contents["kinds"]):
         return unknown("the quota that blocks new objects in the namespace is not in effect", delete, **values)
-    return ok(f"namespace {namespace} on the target is empty ({len(contents['kinds'])} kinds checked)", **values)
+    return ok(f"namespace {namespace} on Talos is empty ({len(contents['kinds'])} kinds checked)", **values)
 
 
 def _named(item: Mapping[str, Any]) -> str:

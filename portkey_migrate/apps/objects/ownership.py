@@ -130,7 +130,7 @@ class ReturnFields(_OfOwnership):
             what = f"`migrate` still manages fields of {name}, so a field that you remove from its manifest can stay: {obstacle}"
             return warn(what, Fix("when that is solved", "migrate doctor --repair"))
         if self.like != self.side and context.observations.get(_silence_of(self.like)):
-            return warn(f"{CLUSTERS[self.like]} does not answer, so the next apply of {name} may not remove a field that its manifest has lost")
+            return warn(f"{CLUSTERS[self.like]} does not answer, so the next apply of {name} may not remove a field deleted from its manifest")
         return ok("`migrate` manages none of its fields")
 
     def _obstacle(self, context: Context) -> str:

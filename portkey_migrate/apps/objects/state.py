@@ -163,17 +163,17 @@ class AppOnCluster:
 
 @check(real_case="test_days_later.py::test_apps_return_as_they_are_now", when="moving", sources="facts/kubernetes#copied-objects")
 def both_sides_are_recorded(context: Context) -> CheckResult:
-    """Both clusters mount the claims that the move fills. The journal records the app on each, so that a rollback knows what has changed."""
+    """Both clusters mount the PVCs that the move fills. The journal records the app on each, so that a rollback knows what has changed."""
     inventory, (source, target) = inventory_of(context), (AppOnCluster(context, side) for side in CLUSTERS)
     filled = {ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes}
     mounted = source.used_by({key: found for key, found in source.own.items() if key in target.own}, CLAIM)
     again = Fix("prepare the app again", back_to_planned(context.subject))
     # The first releases recorded no claims of shares.
     if (inventory.owned or not inventory.shares) and (new := sorted(source.new_claims())):
-        return block(f"K3s has got {listed(new)} since the app was prepared, and its data would not move", again, cluster="source")
+        return block(f"{listed(new)} appeared on K3s after the app was prepared, and its data would not move", again, cluster="source")
     if unused := sorted(key.name for key in (mounted & filled) - target.used_by(target.own, CLAIM)):
         fix = Fix(f"mount it there, or {again.text}", again.to_copy)
-        return block(f"the app on Talos does not mount claim {listed(unused)}, so it would start without the data of K3s", fix, cluster="target")
+        return block(f"the app on Talos does not mount PVC {listed(unused)}, so it would start without the data from K3s", fix, cluster="target")
     keys = {*map(ObjectKey.parse, (*inventory.owned, *inventory.shared, *(f"Secret/{name}" for name in inventory.secrets)))}
     # What Talos gets later, such as the Secret for its own backups, differs on purpose. So do the records of Helm.
     on_talos = target.objects(*sorted({key.kind for key in keys if key.kind in SETTINGS or is_other_policy(key.kind)}))
@@ -191,6 +191,6 @@ def _fields_of_container(container: Object) -> dict[str, object]:
     earlier: set[str] = set()
     for variable in container.get("env") or ():
         expanded = {name for name in earlier if f"$({name})" in variable.get("value", "")}
-        fields[f"variable {variable['name']}"] = (variable, expanded)
+        fields[f"environment variable {variable['name']}"] = (variable, expanded)
         earlier.add(variable["name"])
     return fields

@@ -83,7 +83,7 @@ def _services_of_installed_app(context: Context) -> Iterator[CheckResult]:
     services = {key for key in owned if key.kind == "Service" and str(key) in inventory.owned} - carried_settings(context.tasks_ahead)
     missing = sorted(key for key in services if not context.exists(key.ref("target")))
     if missing and _is_installed(inventory, context):
-        what = f"Talos lacks Service {listed([f'{key.namespace}/{key.name}' for key in missing])}, and the move of an installed app copies none"
+        what = f"Talos lacks Service {listed([f'{key.namespace}/{key.name}' for key in missing])}, and moving an installed app copies no Services"
         yield block(what, _how_to_copy(missing, context), value=len(missing), threshold=0, cluster="target")
 
 
@@ -119,7 +119,7 @@ def _mirrors(context: Context) -> Iterator[CheckResult]:
         if original is None or original not in objects or original in planned or (context.has_target and context.exists(original.ref("target"))):
             continue
         what = f"Secret {key.namespace}/{key.name} mirrors {original}, which Talos lacks, so it would never be updated there"
-        fix = f"add {original} to `copies` of a task, with the Certificate or whatever makes it, and run that task"
+        fix = f"add {original} to `copies` of a task, with the Certificate or whatever creates it, and run that task"
         yield report(context, "mirrors", [f"{original.namespace}/{original.name}"], what, fix, cluster="target")
 
 
@@ -135,7 +135,7 @@ def _settings(context: Context) -> CheckResult:
     needed = {key for key in needed - carried_settings(tasks) if not (has_keys and key.kind == "Secret")}
     if not context.has_target:
         if unplanned := sorted(str(key).replace("//", "/") for key in needed):
-            return warn(f"the app needs {listed(unplanned)} on Talos", "unless a chart brings it, add it to `copies` of a task", cluster="target")
+            return warn(f"the app needs {listed(unplanned)} on Talos", "unless a chart installs it, add it to `copies` of a task", cluster="target")
         return ok("the plan copies the settings that the app names", cluster="target")
     lists = {key.kind: readable(context, "target", key.kind) for key in needed}
     there = {(kind, ObjectMeta(manifest).name) for kind, manifests in lists.items() for manifest in manifests or ()}
@@ -144,7 +144,7 @@ def _settings(context: Context) -> CheckResult:
         if not copied_by_the_plan(context).isdisjoint(needed) and has_copy_task(context.plan.tasks.values()):
             fix = Fix("copy the platform", f"migrate advance task {COPY_PLATFORM}")
         if (task := task_for_method([*context.plan.tasks.values()], GITOPS_KEYS)) and all(name.startswith("Secret/") for name in missing):
-            fix = Fix("copy the keys of Sealed Secrets", f"migrate advance {arguments(f'task/{task}')}")
+            fix = Fix("copy the Sealed Secrets keys", f"migrate advance {arguments(f'task/{task}')}")
         return block(f"Talos lacks {listed(missing)}, which the app needs", fix, value=len(missing), threshold=0, cluster="target")
     if unread := sorted(kind for kind, manifests in lists.items() if manifests is None):  # the role of an earlier release
         return warn(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")

@@ -97,7 +97,7 @@ class AddCustomDns(Step):
         if not (server := re.search(r"(?m)^\S*\.:53 \{\n", corefile)):
             raise Blocked(
                 "ConfigMap kube-system/coredns on Talos has no server `.:53`",
-                why=f"add {CUSTOM_DNS} to `leave-behind.objects`, and its content yourself",
+                why=f"add {CUSTOM_DNS} to `leave-behind.objects`, and add its content to CoreDNS yourself",
             )
         is_imported = "/etc/coredns/custom" in corefile or CUSTOM_DNS.as_in_plans in context.plan.not_copied
         files = [] if is_imported else sorted((value_at(context.get(CUSTOM_DNS.ref("source")).object, "data") or {}).items())
@@ -130,7 +130,7 @@ class RestartCoreDns(Restart):
 
     def failure(self, why: str, looks: Sequence[Fix], context: Context) -> CheckResult:
         edit = Fix("correct the Corefile", KUBECTL.line(context, "target", "kube-system", "edit", "configmap", "coredns"))
-        state = "The new Corefile stays, so only the old Pods of CoreDNS answer until you correct it."
+        state = "The new Corefile stays, so only the old CoreDNS Pods answer until you correct it."
         if context.task is not None and not context.task.copies:
             on_k3s = Fix("make the same correction on K3s, and run the task again")
             return block(f"CoreDNS does not start with its new Corefile: {why}", [edit, on_k3s], **{NEEDS_ACTION: state})

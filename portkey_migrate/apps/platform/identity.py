@@ -71,7 +71,7 @@ _WANTED = {"source": ("k3s", "K3s"), "target": ("talos", "Talos")}
 def clusters_are_different(context: Context) -> CheckResult:
     """Source and target are different clusters (UID of kube-system, CA). The source runs K3s and the target runs Talos."""
     if not context.sides:
-        return skip("K3s has ended, and Talos does not run yet")
+        return skip("K3s is decommissioned, and Talos is not running yet")
     if not all(context.identity.get(side) for side in ("source", *context.sides)):
         return unknown("the identity of a cluster is not known")
     return _compare(context) if context.has_target else _is_k3s(context)
@@ -93,7 +93,7 @@ def _compare(context: Context) -> CheckResult:
         return block(f"both contexts reach the cluster {source}", Fix("use another context", "migrate preflight --target-context NAME"), **values)
     if source_ca and source_ca == target_ca:
         # If both clusters announce the same virtual address, requests reach one or the other at random.
-        return block("both contexts trust the same CA", "in each kubeconfig, use the address of a node, or one that only this cluster has", **values)
+        return block("both contexts trust the same CA", "in each kubeconfig, use a node's IP address, or one that only this cluster has", **values)
     if wrong := [side for side, (kind, _) in _WANTED.items() if runs[side].kind not in ("", kind)]:
         problem = "; ".join(f"the {side} runs {runs[side].version}, not {_WANTED[side][1]}" for side in wrong)
         if len(wrong) == len(_WANTED):

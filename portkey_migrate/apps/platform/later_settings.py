@@ -28,12 +28,12 @@ from portkey_migrate.inspection.platform.provided import task_for_method
     sources="facts/certificates-and-secrets#secrets-in-git",
 )
 def copies_are_current(context: Context) -> CheckResult:
-    """K3s has got no new key and no change of a setting since the task has copied them, and Sealed Secrets has read its keys."""
+    """K3s has no new key and no changed setting since the task copied them, and Sealed Secrets has read its keys."""
     task = context.task
     if task is None or not context.clusters_run_together:
         return skip("the clusters do not run together", cluster="both")
     if pending := _pending(task, _drifts(task, context), context):
-        return block(f"since task {task.name} ran, K3s has got {listed(pending)}", _repeat(task), cluster="both")
+        return block(f"since task {task.name} ran, K3s has gained {listed(pending)}", _repeat(task), cluster="both")
     return ok("Talos has what the task copies", cluster="both")
 
 
@@ -44,11 +44,11 @@ def settings_that_would_end(context: Context) -> Iterator[CheckResult]:
     for task in (task for task in context.plan.tasks.values() if context.migration.reached(f"task/{task.name}", "done")):
         drifts = _drifts(task, context)
         if pending := _pending(task, drifts, context):
-            what = f"since task {task.name} ran, K3s has got {listed(pending)}"
+            what = f"since task {task.name} ran, K3s has gained {listed(pending)}"
             yield _finding(context, pending, what, _repeat(task), is_certain=task.method == GITOPS_KEYS)
         for key in (key for key, drift in drifts.items() if drift is Drift.CONFLICT):
             original, copy = (context.get(key.ref(side)).object or {} for side in CLUSTERS)
-            fix = [*make_equal(original, copy, context)] if key.kind == "Secret" else f"make the same change of {_named(key)} on Talos"
+            fix = [*make_equal(original, copy, context)] if key.kind == "Secret" else f"make the same change to {_named(key)} on Talos"
             yield _finding(context, [_named(key)], f"{_named(key)} differs from its copy on Talos, which `migrate` does not replace", fix)
     yield from _sealing_keys(context)
     yield from changes_since_the_copy(context)

@@ -81,7 +81,7 @@ class SeedObject(CopyObject):
         """The move of an app copies no definition, because its rollback would delete it. These copies stay."""
         rule = rule_of(self.object_kind)
         if rule.stopped or not (rule.is_copied or self.object_kind == DEFINITION):
-            raise Blocked(f"{self.object_kind} {self.object} is no setting", why="take it out of `copies`. Workloads and their data move as apps")
+            raise Blocked(f"{self.object_kind} {self.object} is not a setting", why="take it out of `copies`. Workloads and their data move as apps")
         if observed.object is not None:
             return _update(self.key, context)
         if _was_deleted(self.key, observed, context):
@@ -97,7 +97,7 @@ class SeedObject(CopyObject):
         return replacing(self.key, "source", context) if is_update else super().sent_only(context)
 
     def fix_for(self, refusal: SendRefused) -> str:
-        return super().fix_for(refusal) or "give Talos this object yourself, or take it out of `copies`"
+        return super().fix_for(refusal) or "create this object on Talos yourself, or take it out of `copies`"
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return with_record(super().verify(change, context), self.key, context)
@@ -140,7 +140,7 @@ class SeedConfigMap(Step):
         if observed.object is None:
             return {**{f"data.{escape_key(key)}": value for key, value in data.items()}, MADE_BY_FIELD: context.key}
         if observed.object.get("data", {}) != data and not was_copied(self.key, context):
-            raise Blocked(f"ConfigMap {self.namespace}/{self.config_map} has other values on the target")
+            raise Blocked(f"ConfigMap {self.namespace}/{self.config_map} has different values on Talos")
         return _update(self.key, context)
 
     def sent_only(self, context: Context) -> Fields:
@@ -174,7 +174,7 @@ def find(method: str, context: Context) -> CopiedObjects | None:
         return None
     found = tuple(f"{kind}/{ObjectMeta(one).namespace}/{ObjectMeta(one).name}" for kind, one in _SELECTIONS[method](context))
     if not found:
-        raise Blocked(f"{method} finds nothing to copy on the source")
+        raise Blocked(f"{method} finds nothing to copy on K3s")
     return CopiedObjects(found)
 
 
@@ -263,7 +263,7 @@ def _return_step(key: ObjectKey) -> ReturnFields:
 _WORDS = {
     "moves": "copies Secrets to Talos",
     "back": "the copies stay",
-    "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
+    "stays": "the copies stay on Talos, because its components use them, until its last node is rolled back",
 }
 
 

@@ -84,11 +84,11 @@ def releases_with_zero_replicas(context: Context) -> Iterator[str]:
 
 @check(for_tasks=True, real_case=_REAL_CASE, reads=("target",), sources="facts/platform-components#values-of-a-release")
 def no_release_has_zero_replicas(context: Context) -> CheckResult:
-    """No Helm release on Talos has the 0 replicas with which the plan has installed it."""
+    """No Helm release on Talos still has the 0 replicas that the plan installed it with."""
     if releases := list(releases_with_zero_replicas(context)):
         fix = Fix(to_copy=f"migrate advance task {REMOVE_ZERO_REPLICAS}")
         return block(f"the next `helm upgrade` of {listed(releases)} would stop its app, because the release has 0 replicas", fix, cluster="target")
-    return ok("no release has the 0 replicas of its installation", cluster="target")
+    return ok("no release still has the 0 replicas that it was installed with", cluster="target")
 
 
 @check(for_tasks=True, real_case=_REAL_CASE, sources="facts/platform-components#values-of-a-release")
@@ -108,5 +108,5 @@ def _forward(task: Task, _inventory: None) -> Recipe:
     return {"done": [Check("installed-apps-are-committed"), RunCommands(task.name, run, "no-release-has-zero-replicas", (), _TIMEOUT)]}
 
 
-_WORDS = {"moves": "repeats the installation of the monitoring without its 0 replicas", "back": "the release stays as it is", "data": "none"}
+_WORDS = {"moves": "installs the monitoring again, without the override to 0 replicas", "back": "the release stays as it is", "data": "none"}
 REMOVE_ZERO_REPLICAS_TASK = Method(REMOVE_ZERO_REPLICAS, _forward, nothing_to_undo, words=_WORDS, kind="task", needs_k3s=True)

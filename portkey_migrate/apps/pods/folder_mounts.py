@@ -55,4 +55,4 @@ def _in_part(mount: Object, part: _Part) -> Object:
 def change_of_definition(volume: Volume) -> str:
     """What the owner's own manifest has to mount on Talos, in words."""
     inner = (f"its subPath {volume.sub_path(folder)} in place of {folder}" for folder in volume.inner_folders)
-    return ", ".join([f"the claim {volume.claim} in place of the hostPath {volume.folder}", *inner])
+    return ", ".join([f"the PVC {volume.claim} in place of the hostPath {volume.folder}", *inner])

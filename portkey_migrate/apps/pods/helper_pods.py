@@ -75,7 +75,7 @@ class HelperPods:
         for pod in self.systems[own.system].list("Pod", own.namespace)[0]:
             claims = _written_claims(pod) if is_copy_pod(pod) else claims_of(pod)
             if pod["metadata"]["name"] != own.name and not is_finished(pod) and claim in claims:
-                raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on the {own.system} uses claim {claim}")
+                raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on the {own.system} uses PVC {claim}")
 
     def start(self, ref: Ref, content: Fields, token: str) -> None:
         """Creates a Pod. Its annotation `made-by` lets it pass the policy of a fence, and its deadline the quota.
@@ -143,9 +143,9 @@ def failure_of_pod(pod: Mapping[str, Any] | None) -> PodFailure:
         limit = next(filter(None, limits), "")
         return PodFailure(f"ran out of memory ({f'its limit is {limit}' if limit else 'its node has too little'})", "memory")
     if message:
-        return PodFailure(f"{'was evicted' if value_at(pod, 'status.reason') == 'Evicted' else 'was ended by its node'}: {message}")
+        return PodFailure(f"{'was evicted' if value_at(pod, 'status.reason') == 'Evicted' else 'was terminated by its node'}: {message}")
     if ended.get("reason") in ("StartError", "ContainerCannotRun"):
-        return PodFailure(f"cannot start its program: {' '.join(str(ended.get('message') or ended['reason']).split())}", "program")
+        return PodFailure(f"cannot start its container: {' '.join(str(ended.get('message') or ended['reason']).split())}", "program")
     if ended:
         code = int(ended["exitCode"])
         return PodFailure(f"was killed by signal {code - _SIGNALS}") if code > _SIGNALS else PodFailure(f"has crashed with status {code}", "program")

@@ -33,7 +33,7 @@ _OF_HELM = "/sh.helm.release."
 def secret_generator_is_quiet(context: Context) -> CheckResult:
     """No Job of `secret-generators` in the plan is running. While its password store is down, it would write new passwords to the clusters."""
     active = [
-        f"{job['metadata']['namespace']}/{job['metadata']['name']} on the {side}"
+        f"{job['metadata']['namespace']}/{job['metadata']['name']} on {CLUSTERS[side]}"
         for side in ("source", "target")
         for job in context.list(side, "Job")
         if job["metadata"]["name"].startswith(context.names("source").secret_generators) and value_at(job, "status.active")
@@ -42,7 +42,7 @@ def secret_generator_is_quiet(context: Context) -> CheckResult:
     if active:
         return block(
             f"the secret generator is running: {', '.join(active)}",
-            "wait until the Job has finished; on the target, exclude it until the app runs there",
+            "wait until the Job has finished; on Talos, exclude it until the app runs there",
             **values,
         )
     return ok("no Job of the secret generator is running", **values)
@@ -55,7 +55,7 @@ def secret_generator_is_quiet(context: Context) -> CheckResult:
     settled_by=("time",),
 )
 def tls_secret_is_there(context: Context) -> CheckResult:
-    """The TLS Secret of each Ingress has a certificate and a key on the source. A missing Secret blocks only if a controller should create it."""
+    """The TLS Secret of each Ingress has a certificate and a key on K3s. A missing Secret blocks only if a controller should create it."""
     names = inventory_of(context).tls_secrets
     if not names:
         return ok("the app has no certificate of its own", value="none", threshold="none", cluster="source")
@@ -73,12 +73,12 @@ def tls_secret_is_there(context: Context) -> CheckResult:
 
 @check(scenario="secret-missing", reads=("source",), sources="facts/certificates-and-secrets#external-secrets", settled_by=("time",))
 def secrets_are_there(context: Context) -> CheckResult:
-    """Every Secret that the members use exists on the source."""
+    """Every Secret that the members use exists on K3s."""
     inventory = inventory_of(context)
     missing = [name for name in inventory.secrets if not context.exists(Ref("source", "Secret", *name.split("/")))]
     values = {"value": len(inventory.secrets) - len(missing), "threshold": len(inventory.secrets), "cluster": "source"}
     if missing:
-        return block(f"missing on the source: {', '.join(missing)}", [_way_to_get(context, name) for name in missing], **values)
+        return block(f"missing on K3s: {', '.join(missing)}", [_way_to_get(context, name) for name in missing], **values)
     return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)
 
 
@@ -86,7 +86,7 @@ def _way_to_get(context: Context, name: str) -> Fix:
     secret = ObjectKey("Secret", *name.split("/"))
     if makers := writers.external_secrets_of(secret, context, "source"):
         describe = KUBECTL.line(context, "source", secret.namespace, "describe", f"externalsecret/{makers[0]['metadata']['name']}")
-        return Fix("see why External Secrets does not write it", describe)
+        return Fix("find out why External Secrets does not write it", describe)
     create = KUBECTL.line(context, "source", secret.namespace, "create", "secret", "generic", secret.name, "--from-literal=KEY=VALUE")
     return Fix("a new Pod would not start on K3s either. Create it with the keys that the app needs", create)
 
@@ -117,8 +117,8 @@ def secrets_are_equal(context: Context) -> CheckResult:
             fixes += make_equal(original, copy, context)
     values = {"value": len(different), "threshold": 0, "cluster": "both"}
     if different:
-        results.append(block(f"different values on the target: {'; '.join(different)}", fixes, **values))
-    return worst_of(results, ok("no Secret has other values on the target that the app could depend on (compared by HMAC)", **values))
+        results.append(block(f"different values on Talos: {'; '.join(different)}", fixes, **values))
+    return worst_of(results, ok("no Secret has different values on Talos that the app could depend on (compared by HMAC)", **values))
 
 
 def _regenerated(context: Context) -> Iterator[CheckResult]:
@@ -126,9 +126,9 @@ def _regenerated(context: Context) -> Iterator[CheckResult]:
     for name in inventory_of(context).generated:
         for maker in writers.external_secrets_of(ObjectKey.parse(f"Secret/{name}"), context, "source"):
             if writers.has_generator(maker) and not writers.is_written_once(maker):
-                what = f"each change of ExternalSecret {name_of(maker)}, also of a label, generates new values for Secret {name}"
+                what = f"any change to ExternalSecret {name_of(maker)}, even to a label, generates new values for Secret {name}"
                 lines = file_lines('refreshInterval: "0"', *(["refreshPolicy: CreatedOnce"] if value_at(maker, "spec.refreshPolicy") else []))
-                fix = [Fix("give its `spec` this on K3s, which keeps the present values:"), *lines]
+                fix = [Fix("add this to its `spec` on K3s, which keeps the current values:"), *lines]
                 yield report(context, "regenerated", [name_of(maker)], what, fix, is_certain=True, cluster="source")
 
 
@@ -138,7 +138,7 @@ def _regenerated(context: Context) -> Iterator[CheckResult]:
     sources="facts/certificates-and-secrets#external-secrets",
 )
 def secret_has_its_controller(context: Context) -> CheckResult:
-    """External Secrets on the target has written the Secret once, so it does not replace the values that it gets now."""
+    """External Secrets on Talos has written the Secret once, so it does not replace the values that it gets now."""
     if context.changing is None:
         return skip("no Secret is about to get its values", cluster="target")
     secret = ObjectKey("Secret", context.changing.namespace, context.changing.name)

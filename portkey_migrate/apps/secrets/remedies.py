@@ -17,7 +17,7 @@ from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.writers import Values
 
-SEAL_FOR_BOTH = "Seal it with the key of K3s, which lacks the keys that Talos adds"
+SEAL_FOR_BOTH = "Seal it with the K3s key, because K3s lacks the keys that Talos adds"
 
 
 def differing_keys(original: Object, copy: Object) -> list[str]:
@@ -41,7 +41,7 @@ def make_equal(original: Object, copy: Object, context: Context) -> Iterator[Fix
                 annotate = ["-n", key.namespace, "annotate", f"externalsecret/{ObjectMeta(maker).name}"]
                 yield from kubectl_lines(context, side, annotate, ["--overwrite", f"force-sync={context.now():%Y%m%d%H%M%S}"])
     else:
-        yield Fix(f"unless something on Talos depends on its own values of {name}, replace them with those of K3s:")
+        yield Fix(f"unless something on Talos depends on its own values of {name}, replace them with those from K3s:")
         yield from _forget_requests(original, context) if writer is writers.CERT_MANAGER else ()
         yield from _copy_values(key, context, with_annotations=is_kept)
         for extra in sorted((copy.get("data") or {}).keys() - (original.get("data") or {}).keys()):

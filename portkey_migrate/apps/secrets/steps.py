@@ -38,7 +38,7 @@ class _OfSecret(Step):
     def original(self, context: Context) -> Object:
         found = context.get(self.key.ref("source")).object
         if found is None:
-            raise Blocked(f"Secret {self.namespace}/{self.secret} is not on the source", check="secrets-are-there")
+            raise Blocked(f"Secret {self.namespace}/{self.secret} is not on K3s", check="secrets-are-there")
         return found
 
 
@@ -65,7 +65,7 @@ class CopySecret(_OfSecret):
             return {MARK_FIELD: context.key}
         if writers.values_of(original, context) is Values.RENEWED or writers.writer_of(original) is writers.EXTERNAL_SECRETS:
             return {}  # External Secrets follows its store, or `KeepValues` follows
-        what = f"Secret {self.namespace}/{self.secret} has another value on the target"
+        what = f"Secret {self.namespace}/{self.secret} has a different value on Talos"
         result = block(what, make_equal(original, copy, context))  # only the operator can know which of the two values is correct
         raise Blocked(what, why=result.fix, check="secrets-are-equal", result=result)
 
@@ -132,8 +132,8 @@ class KeepValues(_OfSecret):
             return ok("its values are not replaced")
         original, copy = self.original(context), context.get(change.ref).object or {"metadata": {}}
         if differing_keys(original, copy):
-            return block(f"Secret {self.namespace}/{self.secret} has got new values again on Talos", make_equal(original, copy, context))
-        return with_record(ok("it has the values of K3s"), self.key, context)
+            return block(f"Secret {self.namespace}/{self.secret} has received new values again on Talos", make_equal(original, copy, context))
+        return with_record(ok("it has the values from K3s"), self.key, context)
 
 
 def is_replaced(original: Object, context: Context) -> bool:

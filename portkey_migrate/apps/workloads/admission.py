@@ -40,7 +40,7 @@ def target_admits_the_pods(context: Context) -> CheckResult:
 
 @check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes", settled_by=("time",))
 def node_selectors_match(context: Context) -> CheckResult:
-    """The node selector and the required node affinity of each workload match a node of Talos."""
+    """The node selector and the required node affinity of each workload match a Talos node."""
     results = [result for member in starting_members(inventory_of(context)) if (result := _lack_of_a_node(context, member))]
     worst = worst_of(results, ok("no workload asks for a node that Talos lacks"))
     return worst.changed(values={**worst.values, "value": len(results), "threshold": 0, "cluster": "target"})
@@ -51,7 +51,7 @@ def _lack_of_a_node(context: Context, member: Member) -> CheckResult | None:
     if shortfall is None:
         return None
     verb = "matches" if context.can_ask_talos else "will match"
-    what = f"no node of Talos {verb} {member.kind} {member.name} ({', '.join(map(str, shortfall.unmet))})"
+    what = f"no Talos node {verb} {member.kind} {member.name} ({', '.join(map(str, shortfall.unmet))})"
     fix = [*meet_demands(context, member, shortfall)]
     # A device that is connected during the move can bring its label with it. Older plans have `while-stopped` for any node selector.
     if context.app is not None and (context.app.usb or (context.app.while_stopped and any(demand.is_detected for demand in shortfall.unmet))):
@@ -72,7 +72,7 @@ def spec_on_talos(context: Context, member: Member) -> Spec:
 
 @check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#quotas-for-cpu-and-memory", settled_by=("time",))
 def helper_pods_fit(context: Context) -> CheckResult:
-    """The quotas and limits of the app's namespaces leave room for a Pod that copies a volume, beside the app."""
+    """The quotas and limits of the app's namespaces leave capacity for a Pod that copies a volume, beside the app."""
     inventory = inventory_of(context)
     limited = {name.split("/")[1] for name in (*inventory.owned, *inventory.shared) if name.startswith(("ResourceQuota/", "LimitRange/"))}
     namespaces = sorted(limited & {volume.namespace for volume in inventory.copied})
@@ -82,7 +82,7 @@ def helper_pods_fit(context: Context) -> CheckResult:
         if "quota: " in refusal or " usage per " in refusal:
             edit = KUBECTL.line(context, "source", namespace, "edit", "resourcequotas,limitranges")
             fix = Fix("raise it until the app has moved", edit)
-            return block(f"namespace {namespace} has no room for the Pod that copies a volume: {refusal}", fix, cluster="source")
+            return block(f"namespace {namespace} has no capacity for the Pod that copies a volume: {refusal}", fix, cluster="source")
     return ok(f"a Pod that copies a volume fits into {listed(namespaces)}") if namespaces else skip("no quota or limit applies to a copy")
 
 
@@ -131,7 +131,7 @@ def _admission(context: Context, member: Member) -> CheckResult:
     newest = max(running, key=lambda pod: str(value_at(pod, "metadata.creationTimestamp")))
     templates = pod_spec(member.kind, context.get(member.ref("source")).object), pod_spec(member.kind, workload)
     if differences := list(differences_by_admission(templates, (newest["spec"], admitted))):
-        fix = "state the value in the workload, or give both clusters the same LimitRange, ServiceAccount, PriorityClass or webhook"
+        fix = "set the value in the workload, or give both clusters the same LimitRange, ServiceAccount, PriorityClass or webhook"
         return block(f"the Pod of {name} would differ: {'; '.join(differences)}", fix, cluster="both")
     return ok()
 
@@ -189,7 +189,7 @@ def reason_of(tried: Mapping[str, Any]) -> str:
     sources="facts/kubernetes#silent-nodes",
 )  # fmt: skip
 def target_nodes_are_ready(context: Context) -> CheckResult:
-    """Every node of the target is Ready, and at least one can run Pods."""
+    """Every Talos node is Ready, and at least one can run Pods."""
     nodes = context.list("target", "Node")
     down = sorted(node["metadata"]["name"] for node in nodes if not is_node_ready(node))
     schedulable = [node for node in nodes if is_node_ready(node) and not node["spec"].get("unschedulable")]
@@ -198,5 +198,5 @@ def target_nodes_are_ready(context: Context) -> CheckResult:
         return block(f"not Ready: {', '.join(down)}", Fix(to_copy=KUBECTL.line(context, "target", "", "describe", f"node/{down[0]}")), **values)
     if not schedulable:
         fix = Fix(to_copy=KUBECTL.line(context, "target", "", "uncordon", "NODE"))
-        return block("no node of the target can run Pods" if nodes else "the target has no node", fix, **values)
+        return block("no Talos node can run Pods" if nodes else "Talos has no node", fix, **values)
     return ok(f"{len(nodes)} of {len(nodes)} Ready: {', '.join(sorted(node['metadata']['name'] for node in nodes))}", **values)

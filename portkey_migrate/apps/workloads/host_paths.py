@@ -38,7 +38,7 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
     """Talos has each `hostPath` of the app that is neither copied nor left behind."""
     inventory = inventory_of(context)
     if inventory.installed:
-        return skip("Talos has its own definition of the app", cluster="source")
+        return skip("Talos has its own manifests for the app", cluster="source")
     results: list[CheckResult] = []
     for member in inventory.members:
         template = pod_spec(member.kind, context.get(member.ref("source")).object)
@@ -46,7 +46,7 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
             results += _problems(context, ObjectKey(member.kind, member.namespace, member.name), spec)
     values: dict[str, Any] = {"cluster": "source"}
     if changes := " and ".join(map(change_of_definition, inventory.folders)):
-        values[FOR_THE_QUESTION] = f"A manifest that you apply on Talos has to mount {changes}, or the app does not find its files."
+        values[FOR_THE_QUESTION] = f"A manifest that you apply on Talos has to mount {changes}, or the app will not find its files."
         values[FOR_THE_EVENING] = True
     return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values=values)
 
@@ -68,6 +68,6 @@ def _problems(context: Context, key: ObjectKey, spec: Mapping[str, Any]) -> Iter
         elif not is_on_talos(path) and path not in (*left_behind, *data_folders(spec)):
             instead = " (its socket is /run/containerd/containerd.sock)" if "/run/k3s/containerd" in path else ""
             fix = file_lines(
-                "# remove the mount. For an empty folder", "# in its place, add to the app in phases/apps.yaml:", f"leave-behind: [{path}]"
+                "# remove the mount. For an empty directory", "# in its place, add to the app in phases/apps.yaml:", f"leave-behind: [{path}]"
             )
             yield block(f"{key.name} mounts {path}, which Talos does not have{instead}", fix)

@@ -148,7 +148,7 @@ def _running(context: Context) -> dict[str, str]:
 
 @check(scenario="image-differs", when="moving", sources="facts/kubernetes#image-pulls")
 def images_are_equal(context: Context) -> CheckResult:
-    """The target starts the same image digests that run on the source. An imported image, or one that no Pod runs, has the same reference."""
+    """Talos starts the same image digests that run on K3s. An imported image, or one that no Pod runs, has the same reference."""
     running, different, fixes, same = _running(context), [], [], []
     inventory = inventory_of(context)
     idle = {member.label for member in inventory.members if not member.replicas}
@@ -160,22 +160,22 @@ def images_are_equal(context: Context) -> CheckResult:
             same.append(digest(reference) or reference)
             continue
         if not runs and name in imported:
-            what = f"{name}: the image on K3s comes from no registry, so it cannot be compared with {reference}"
+            what = f"{name}: the image on K3s is not from a registry, so it cannot be compared with {reference}"
             return unknown(what, "give the workload the same image on both clusters", value=reference, cluster="both")
         if not runs:
-            return unknown(f"{name}: no ready Pod on the source shows which image runs", value=reference, cluster="both")
+            return unknown(f"{name}: no ready Pod on K3s shows which image runs", value=reference, cluster="both")
         if digest(reference) == runs:
             same.append(runs)
             continue
         on_target = f"has digest {digest(reference)[:19]}" if digest(reference) else "has no digest"
-        different.append(f"{name}: the image on the target {on_target}, the source runs {runs[:19]}")
+        different.append(f"{name}: the image on Talos {on_target}, but K3s runs {runs[:19]}")
         original = str(dict(containers(context, "source")).get(name, container).get("image", ""))  # Talos can have a newer tag
         wanted = f"{shell_word(original.partition('@')[0])}@{runs}"
         is_in_git = inventory.deployed_by or (inventory.applications and context.uses("target", ARGOCD))
         fixes.append(FileEdit("commit", f"image: {wanted}") if is_in_git else Fix(f"set for {name} on Talos", f"image: {wanted}"))
     values: dict[str, Any] = {"value": ", ".join(same) or "none", "threshold": ", ".join(sorted(set(running.values()))), "cluster": "both"}
     if not same and not different:
-        return block("the target has no workload of the app: GitOps created none", cluster="target")
+        return block("Talos has no workload of the app: GitOps created none", cluster="target")
     if different:
         return block("; ".join(different), fixes, **values)
-    return ok(f"{len(same)} of {len(same)} images are the same as on the source", **values)
+    return ok(f"{len(same)} of {len(same)} images are the same as on K3s", **values)

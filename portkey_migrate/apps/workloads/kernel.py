@@ -76,7 +76,7 @@ LACKS = (
     Lack(
         lambda program: _mounts(program, "(/var)?/run/dbus"),
         "mounts the D-Bus of its node, and Talos has no Bluetooth",
-        "if the app uses Bluetooth, give it an adapter on the network, such as a Bluetooth proxy of ESPHome",
+        "if the app uses Bluetooth, give it an adapter on the network, such as an ESPHome Bluetooth proxy",
     ),
 )
 
@@ -91,7 +91,7 @@ def talos_kernel_suffices(context: Context) -> CheckResult:
     for member in inventory.members:
         if member in starting or member.kind not in BUILT_IN:
             results += _problems(context, member)
-    return worst_of(results, ok("no container asks for what the kernel of Talos lacks"))
+    return worst_of(results, ok("no container asks for anything that the Talos kernel lacks"))
 
 
 def _problems(context: Context, member: Member) -> Iterator[CheckResult]:
@@ -108,7 +108,7 @@ def _refusal(context: Context, member: Member, what: str, remedy: str) -> CheckR
     inventory = inventory_of(context)
     has_copy = context.can_ask_talos and member.kind in BUILT_IN and context.exists(member.ref("target"))
     if is_from_git(context) or inventory.installed:
-        fix: list[Fix] = [FileEdit(f"in the definition of the app, {remedy}")]
+        fix: list[Fix] = [FileEdit(f"in the app's manifest, {remedy}")]
     else:
         fix = [Fix(f"{remedy}:"), *kubectl_lines(context, "source", ["-n", member.namespace, "edit", member.kind.lower(), member.name])]
     if has_copy and not inventory.installed:

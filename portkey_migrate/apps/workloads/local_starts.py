@@ -75,7 +75,7 @@ class UseLocalImages(_OfTemplate):
         return Change(change.ref, found, found, {"obstacle": obstacle}) if obstacle else change
 
     def reason_to_leave(self, context: Context) -> str:
-        return "it runs, and another template would restart it" if is_on(context.get(self._key.ref(self.side)).object or {}) else ""
+        return "it is running, and changing its template would restart it" if is_on(context.get(self._key.ref(self.side)).object or {}) else ""
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if obstacle := change.sent_only.get("obstacle"):
@@ -162,7 +162,7 @@ def starts_need_no_registry(context: Context) -> CheckResult:
             pulling.append(f"{member.kind} {member.name}")
     if not pulling:
         return ok("a rollback will start the images that run now", **values)
-    what = f"{listed(pulling)} can start only while the registry answers, also in a rollback"
+    what = f"{listed(pulling)} can start only while the registry answers, even in a rollback"
     return warn(what, "let its operator give the Pods `imagePullPolicy: IfNotPresent`", **values, **{FOR_THE_QUESTION: f"{what}."})
 
 

@@ -192,19 +192,19 @@ def _refuse_unmovable(app: App, workload: Workload, context: Context, data: str)
     name = f"{workload.kind} {workload.namespace}/{workload.name}"
     by_hand = Fix("move it yourself, then in phases/apps.yaml", f"leave-behind: [{workload.key}]")
     if folders := node_folders(workload.pods):
-        refuse(app, f"{name} uses the folder {folders[0]} of its node, and only its operator can change that", by_hand)
+        refuse(app, f"{name} uses the directory {folders[0]} of its node, and only its operator can change that", by_hand)
     if workload.kind != POSTGRES_CLUSTER:
         if data == "none" and any(volume.get("persistentVolumeClaim") for volume in workload.pods.get("volumes") or ()):
-            refuse(app, f"{name} mounts a claim, which its method does not move", FileEdit(to_copy="phases/apps.yaml: method: copy"))
+            refuse(app, f"{name} mounts a PVC, which its method does not move", FileEdit(to_copy="phases/apps.yaml: method: copy"))
     elif not app.moves_alone or app.installed:
-        rolling = [] if app.installed else [Fix("write a rolling plan, in which Talos begins on a free or a further machine. Otherwise")]
+        rolling = [] if app.installed else [Fix("plan a rolling migration, in which Talos starts on a free or an additional machine. Otherwise")]
         refuse(app, f"{name} moves by replication, for which K3s and Talos must run at the same time", [*rolling, by_hand])
     elif data != "copied":
         refuse(app, f"{name} moves by replication, which needs a method that copies", FileEdit(to_copy="phases/apps.yaml: method: copy"))
     elif value_at(workload.object, "spec.replica"):
         refuse(app, f"{name} takes part in a replication of its own (`spec.replica`)", by_hand)
     elif value_at(workload.object, "spec.postgresql.synchronous") and value_at(workload.object, _DURABILITY) != "preferred":
-        what = f"{name} confirms no write without a second instance, and Talos has only one at the switchover"
+        what = f"{name} does not confirm writes without a second instance, and Talos has only one at the switchover"
         refuse(app, what, Fix("until the move is complete, set in the Cluster (in Git, if it is from there)", f"{_DURABILITY}: preferred"))
     elif is_off(workload.member):
         fix = Fix(to_copy=KUBECTL.line(context, "source", workload.namespace, "annotate", workload.kind, workload.name, "cnpg.io/hibernation-"))

@@ -179,12 +179,12 @@ class PullTag(MakePlaceholder):
         if has_its_images(pod):
             return ok(f"node {self.node} has pulled {self.tag}", **{_TAG: self.tag})
         problem = problem_of(pod, change.ref, context)
-        text = f"Pod {change.ref.name}: {problem or f'the pull of {self.tag} has not ended'}"
+        text = f"Pod {change.ref.name}: {problem or f'the pull of {self.tag} has not finished'}"
         is_over = context.seconds_since(f"began:{self.name}") > (LASTING if problem or context.migration.is_down() else LONGEST_PULL)
         return self._failure(text) if is_over else waiting(change.ref, text)
 
     def _failure(self, why: str) -> CheckResult:
-        return warn(f"node {self.node} keeps its older build of {self.tag}: {why}", **{_TAG: self.tag})
+        return warn(f"node {self.node} keeps its older image for {self.tag}: {why}", **{_TAG: self.tag})
 
 
 class EndTagPull(EndPlaceholder):
@@ -208,16 +208,16 @@ def is_unprotected(context: Context, build: NewerBuild) -> bool:
 
 def forecast(context: Context, build: NewerBuild) -> str:
     """The sentences about a build before the question of a rollback."""
-    what = f"{build.workload.kind} {build.workload.name} runs a newer build of {build.tag} on Talos than K3s ran"
+    what = f"{build.workload.kind} {build.workload.name} runs a newer image for {build.tag} on Talos than K3s ran"
     if is_unprotected(context, build):
         user = _other_user(context, build.tag)
         why = f", which {user} uses too" if user else ""
-        return f"Warning: {what}. K3s keeps its older build{why}. Before you go on, {_remedy(context, build)}"
-    sentences = [f"{what}, and its data can need that build."]
+        return f"Warning: {what}. K3s keeps its older image{why}. Before you go on, {_remedy(context, build)}"
+    sentences = [f"{what}, and its data may need that image."]
     if _keeps_digest(context, build):
         sentences.append("It keeps that digest on K3s.")
     if pulls_of_tags(context, [build]):
-        sentences.append("The nodes of K3s pull that tag again.")
+        sentences.append("The K3s nodes pull that tag again.")
     return " ".join(sentences)
 
 
@@ -227,10 +227,10 @@ def what_stays(context: Context, workload: ObjectKey) -> str:
 
 
 def _next_restart(context: Context, build: NewerBuild) -> str:
-    what = f"{build.workload.kind} {build.workload.name} runs a newer build of {build.tag} than before its move"
+    what = f"{build.workload.kind} {build.workload.name} runs a newer image for {build.tag} than before its move"
     is_pulled = {result.verdict for result in context.results.values() if result.values.get(_TAG) == build.tag} == {"ok"}
     if digest(build.image):
-        return f"{what}, and keeps its digest until you set another image" if is_pulled else f"{what}. Give your own manifest {build.setting} too"
+        return f"{what}, and keeps its digest until you set another image" if is_pulled else f"{what}. Set {build.setting} in your own manifest too"
     if is_pulled:
         return f"{what}. K3s has pulled that tag again for its next restart"
     return f"Warning: {what}, but a restart can run the older one on its data. To prevent that, {_remedy(context, build)}"

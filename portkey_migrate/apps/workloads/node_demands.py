@@ -115,7 +115,7 @@ def meet_demands(context: Context, member: Member, shortfall: Shortfall) -> Iter
     if labelled:
         yield from label_node(context, shortfall.node, {demand.key: next(iter(demand.values), "true") for demand in labelled})
     if any(demand.is_detected for demand in labelled):
-        yield Fix("or connect the device to a node of Talos, where Node Feature Discovery has to run")
+        yield Fix("or connect the device to a Talos node, where Node Feature Discovery has to run")
     for demand in others:
         yield from _rename(context, demand, shortfall.name) if demand.is_name and not is_from_git(context) else _give_up(context, member, demand)
     if others and context.can_ask_talos and context.exists(member.ref("target")):
@@ -133,7 +133,7 @@ def label_node(context: Context, node: Object, labels: Mapping[str, str]) -> lis
     """The lines that give labels to a node that Talos has, or will get."""
     name = ObjectMeta(node).name
     pairs = [f"{key}={value}" for key, value in labels.items()]
-    advice = f"label {name or 'a node of Talos'} with {', '.join(pairs)}"
+    advice = f"label {name or 'a Talos node'} with {', '.join(pairs)}"
     if context.can_ask_talos and any(ObjectMeta(joined).name == name for joined in context.list("target", "Node")):
         overwrite = ["--overwrite"] if labels.keys() & ObjectMeta(node).labels.keys() else []
         return [Fix(f"{advice}:"), *kubectl_lines(context, "target", ["label", "node", name, *overwrite], *([pair] for pair in pairs))]
@@ -153,7 +153,7 @@ def _rename(context: Context, demand: Demand, node: str) -> list[Fix]:
     if node and names.get(on_k3s) == node:
         return [Fix("the app was prepared before the plan had its `node-names`")]
     line = yaml_writer.entry("node-names", {**names, on_k3s: node or "NODE"})
-    return [FileEdit(f"name the node of Talos that stands for {on_k3s}, in phases/migration.yaml", line)]
+    return [FileEdit(f"name the Talos node that corresponds to {on_k3s}, in phases/migration.yaml", line)]
 
 
 def _give_up(context: Context, member: Member, demand: Demand) -> list[Fix]:
@@ -165,7 +165,7 @@ def _give_up(context: Context, member: Member, demand: Demand) -> list[Fix]:
     elif demand.key == CONTROL_PLANE:
         advice += " (on Talos the label has no value; a node affinity with `Exists` matches both)"
     elif demand.key.endswith("/arch"):
-        advice += ", if its images exist for the processors of Talos"
+        advice += ", if its images exist for the CPU architecture of the Talos nodes"
     if is_from_git(context):
         return [FileEdit(f"in Git, {advice}")]
     if demand.field == "nodeSelector":

@@ -44,10 +44,10 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 LASTING = 20.0
 _LOOK_AGAIN = 5.0  # seconds; an event does not change its Pod
 LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
-_IMPORT = file_lines("# push the image to a registry and name it in the workload,", "# or import the same archive on each node of Talos")
+_IMPORT = file_lines("# push the image to a registry and name it in the workload,", "# or import the same archive on each Talos node")
 _MOUNT = (
-    "let the server export the folder to each node of Talos, and let the name server of Talos know the server's name",
-    "for NFS 3, add `nolock` to the `mountOptions` of the volume",
+    "export the directory to each Talos node, and make sure that the DNS server of Talos resolves the server's name",
+    "for NFS 3, add `nolock` to the `mountOptions` of the PV",
 )
 
 # ---- steps ----
@@ -180,7 +180,7 @@ class PullImages(MakePlaceholder):
         if cannot_pull and self._serves_on_talos(context) and self._still_needs_its_images(change, context):
             return self._failed_pull(change.ref, problem, context)
         if problem or context.seconds_since(f"pulls of {context.key}") > (LASTING if context.migration.is_down() else LONGEST_PULL):
-            return warn(f"K3s may lack the images of {self.workload} {self.member}: {problem or 'their pull has not ended'}")
+            return warn(f"K3s may lack the images of {self.workload} {self.member}: {problem or 'their pull has not finished'}")
         return waiting(change.ref, f"K3s pulls the images of {self.workload} {self.member}")
 
     def _serves_on_talos(self, context: Context) -> bool:
@@ -227,7 +227,7 @@ class EndPlaceholder(_OfPlaceholder):
     sources="facts/kubernetes#placeholders",
 )
 def target_can_run_the_pods(context: Context) -> CheckResult:
-    """A placeholder for each Pod of the app gets a node of Talos, whose kubelet admits it, mounts its shares read-only, and has its images."""
+    """A placeholder for each Pod of the app gets a Talos node, whose kubelet admits it, mounts its shares read-only, and has its images."""
     results: list[CheckResult] = []
     nodes = {}
     for member in starting_members(inventory_of(context)):
@@ -237,7 +237,7 @@ def target_can_run_the_pods(context: Context) -> CheckResult:
     if not results:
         return skip("the app has no placeholder", cluster="target")
     problems = [result for result in results if result.verdict in ("block", "warn")]
-    worst = worst_of(problems, ok(f"Talos has the room and the images for {count(len(results), 'Pod')}", cluster="target"))
+    worst = worst_of(problems, ok(f"Talos has the capacity and the images for {count(len(results), 'Pod')}", cluster="target"))
     worst = worst.changed(values={**worst.values, NODES_WITH_IMAGES: nodes})
     return next((result for result in results if result.verdict == "not-yet" and worst.passes), worst)
 
@@ -265,7 +265,7 @@ def _answer(member: Member, pod: Spec, context: Context) -> CheckResult:
 def _refusal(member: Member, pod: Spec, problem: str, context: Context) -> CheckResult:
     name = f"{member.kind} {member.name}"
     if "Pull" in problem and imported_images(context, member.ref("source")):
-        return block(f"{name} runs an image that comes from no registry, and Talos lacks it: {problem}", _IMPORT, cluster="target")
+        return block(f"{name} runs an image that is not from a registry, and Talos lacks it: {problem}", _IMPORT, cluster="target")
     if value_at(pod, "status.reason") == "SysctlForbidden":
         fix = allow_sysctls(context, spec_on_talos(context, member))
     else:
@@ -291,7 +291,7 @@ def _compare_imported(member: Member, pod: Spec, context: Context) -> CheckResul
     """An image from no registry cannot be pinned, so its tag has to name the same image on both clusters."""
     for container, on_k3s in imported_images(context, member.ref("source")).items() if pins_images(inventory_of(context)) else ():
         if not (on_talos := image_ids(pod).get(container, on_k3s)).endswith(on_k3s):
-            what = f"the image of {member.label}/{container} comes from no registry, and Talos has another one of that name"
+            what = f"the image of {member.label}/{container} is not from a registry, and Talos has a different image with that name"
             return block(f"{what}: {on_talos.rpartition('@')[2][:19]}, and not {on_k3s[:19]}", _IMPORT, cluster="both")
     return ok()
 

@@ -18,12 +18,12 @@ _LACKING_RESOURCE = re.compile(r"(?:Insufficient |OutOf)([\w./-]*\w)")
 _MISSING_CLASS = re.compile(r'(PriorityClass) with name (\S+) was found|(RuntimeClass) "([^"]+)" not found')
 #: Words of the scheduler or of a kubelet, each with its remedy.
 _BY_WORDS = {
-    "Too many pods": "raise `maxPods` of a kubelet of Talos, or add a node",
+    "Too many pods": "raise `maxPods` for the kubelet of a Talos node, or add a node",
     "free ports": "stop the Pod that has this host port on Talos, or give the workload another port",
     "anti-affinity": "give Talos a node for each Pod, or make the anti-affinity of the workload a preference",
-    "pod affinity": "first move the app beside which this one has to run, or make both one app",
-    "topology spread": "give the nodes of Talos the label in `topologyKey`, or set `whenUnsatisfiable: ScheduleAnyway`",
-    "were unschedulable": "uncordon the node of Talos",
+    "pod affinity": "first move the app that this one has to run next to, or combine both into one app",
+    "topology spread": "give the Talos nodes the label in `topologyKey`, or set `whenUnsatisfiable: ScheduleAnyway`",
+    "were unschedulable": "uncordon the Talos node",
     "has runAsNonRoot": "give the Pod a numeric `runAsUser` other than 0, or remove `runAsNonRoot`",
     "hostPath type check failed": "connect the device to the node, and give Talos the extension with its driver",
     "ImagePull": "give Talos the mirror, login or certificate for this registry (docs/reference/machines.md#registries), or correct the image",

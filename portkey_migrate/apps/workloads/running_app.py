@@ -58,7 +58,7 @@ def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:
     settled_by=("time",),
 )
 def app_is_as_planned(context: Context) -> CheckResult:
-    """The source has the app as planned: each member once, and nothing that its method cannot move."""
+    """K3s has the app as planned: each member once, and nothing that its method cannot move."""
     if context.app is None:
         return unknown("the plan does not name this app")
     try:
@@ -66,7 +66,7 @@ def app_is_as_planned(context: Context) -> CheckResult:
     except Blocked as error:
         return block(error.what, error.advice, cluster="source")
     if not isinstance(inventory, AppInventory):
-        return unknown("the app cannot be read from the source")
+        return unknown("the app cannot be read from K3s")
     members = ", ".join(f"{m.kind} {m.name}" for m in inventory.members)
     hosts = ", ".join(dict.fromkeys(f"{host.name} by {host.kind.partition('.')[0]} {host.ingress}" for host in inventory.hosts)) or "no route"
     values = {"value": members, "threshold": ", ".join(context.app.members) or context.app.name, "cluster": "source"}
@@ -103,7 +103,7 @@ def app_keeps_no_data(context: Context) -> CheckResult:
 
 @check(scenario="source-not-serving", reads=("source",), sources="facts/kubernetes#scaling-to-zero", settled_by=("time",))
 def source_is_serving(context: Context) -> CheckResult:
-    """All Pods of each member are ready on the source. A member that was switched off when the app was prepared is still off."""
+    """All Pods of each member are ready on K3s. A member that was switched off when the app was prepared is still off."""
     inventory, not_ready, switched, ready_pods, all_pods = inventory_of(context), [], [], 0, 0
     for member in inventory.members:
         workload = context.get(member.ref("source")).object
@@ -123,7 +123,7 @@ def source_is_serving(context: Context) -> CheckResult:
             "; ".join(switched), Fix("change that back, or prepare it again", f"migrate rollback {arguments(context.subject)} --to planned"), **values
         )
     if not_ready and before_the_drain(context):
-        return warn(f"{WAITS}. After the switchover, it can return only with that machine", **values)
+        return warn(f"{WAITS}. After the switchover, it can return only with that node", **values)
     if not_ready:
         fixes = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "pods")) for namespace in inventory.namespaces]
         return block("; ".join(not_ready), fixes, **values)
@@ -134,7 +134,7 @@ def source_is_serving(context: Context) -> CheckResult:
 
 @check(data=NO_DATA, blocks=False, reads=("source",), real_case=_ADDON_CASE, sources="facts/k3s#what-k3s-brings-along")
 def k3s_does_not_deploy_the_app(context: Context) -> CheckResult:
-    """No workload of the app comes from K3s' folder `manifests`, which K3s applies again at each start."""
+    """No workload of the app comes from the K3s `manifests` directory, which K3s applies again at each start."""
     for member in inventory_of(context).members:
         annotations = value_at(context.get(member.ref("source")).object, "metadata.annotations") or {}
         if annotations.get("objectset.rio.cattle.io/owner-gvk", "").endswith("Kind=Addon"):
@@ -143,7 +143,7 @@ def k3s_does_not_deploy_the_app(context: Context) -> CheckResult:
                 "# on each server, beside that file, in or below", "# /var/lib/rancher/k3s/server/manifests:", f"touch {shell_word(addon)}.yaml.skip"
             )
             return warn(f"K3s applies its manifest {addon} at each start, which can start {member.kind} {member.name} again", fix, cluster="source")
-    return ok("no workload comes from K3s' folder of manifests", cluster="source")
+    return ok("no workload comes from the K3s manifests directory", cluster="source")
 
 
 def _moved_or_gone(context: Context) -> CheckResult | None:
@@ -152,19 +152,19 @@ def _moved_or_gone(context: Context) -> CheckResult | None:
     if context.has_target and "target" in context.identity and pods_of(context, "target"):
         return block("it runs on Talos already, and not on K3s", Fix(to_copy=f"migrate adopt app {name}"), cluster="target")
     if not any(context.exists(member.ref("source")) for member in inventory.members):
-        return block("it does not exist any more on K3s", Fix("if it was deleted on purpose", f"migrate forget app {name}"), cluster="source")
+        return block("it no longer exists on K3s", Fix("if it was deleted on purpose", f"migrate forget app {name}"), cluster="source")
     return None
 
 
 @check(confirms="serves:target", scenario="target-never-ready", when="moving", reads=("target",), sources="facts/kubernetes#endpoints")
 def app_runs_on_target(context: Context) -> CheckResult:
-    """All Pods of an app without an Ingress are ready on the target."""
+    """All Pods of an app without an Ingress are ready on Talos."""
     return pods_are_ready(context, "target")
 
 
 @check(confirms="serves:source", scenario="source-pod-broken", when="moving", reads=("source",), sources="facts/kubernetes#endpoints")
 def app_runs_on_source(context: Context) -> CheckResult:
-    """All Pods of an app without an Ingress are ready on the source."""
+    """All Pods of an app without an Ingress are ready on K3s."""
     return warn(WAITS) if before_the_drain(context) else pods_are_ready(context, "source")
 
 
@@ -181,7 +181,7 @@ def pods_are_ready(context: Context, side: str) -> CheckResult:
             return not_yet(f"{member.name} has {ready_here} of {member.replicas} Pods ready", watch, "Pods to be ready", cluster=side)
         ready += ready_here
     if without_node:
-        fix = "let it select a node that is ready, or roll back the machine that it ran on"
+        fix = "let it select a node that is ready, or roll back the node that it ran on"
         return warn(f"no ready node of the {side} runs DaemonSet {', '.join(without_node)}", fix, value=ready, cluster=side)
     return ok(f"{ready} Pods are ready on the {side}", value=ready, cluster=side)
 
@@ -212,7 +212,7 @@ def api_server_works_without_the_app(context: Context) -> CheckResult:
     apis = [api["metadata"]["name"] for api in _list(context, "APIService") if _is_served_by_the_app(context, value_at(api, "spec.service"))]
     values = {"value": len(webhooks) + len(apis), "threshold": 0, "cluster": "source"}
     if for_all_pods := [name for name, webhook in webhooks if _judges_every_pod(webhook)]:
-        return block(f"without the app, K3s would refuse every Pod, also those of a rollback: webhook {listed(for_all_pods)}", _IGNORE, **values)
+        return block(f"without the app, K3s would refuse every Pod, including those of a rollback: webhook {listed(for_all_pods)}", _IGNORE, **values)
     problems = {}
     if webhooks:
         problems[_IGNORE] = f"a cluster on which the app is stopped refuses the requests for its webhook {listed([name for name, _ in webhooks])}"

@@ -232,13 +232,13 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
     values = {"wanted": replicas, "pods": len(pods), "ready": sum(is_ready(pod) for pod in pods)}
     if finished:
         where = sorted({pod["spec"].get("nodeName", "") for pod in pods})
-        return ok(f"{replicas} of {replicas} Pods ready on {', '.join(where)}" if replicas else "all Pods have ended", **values)
+        return ok(f"{replicas} of {replicas} Pods ready on {', '.join(where)}" if replicas else "all Pods have terminated", **values)
     watch = Ref(change.ref.system, "Pod", change.ref.namespace, "")
     if replicas and change.ref.system == "source" and before_the_drain(context):
         return warn(WAITS, "", **values)
     if replicas:
         return _starting(context, change.ref, f"{values['ready']} of {replicas} Pods ready, {len(pods)} created", watch, **values)
-    result = not_yet(f"{count(len(pods), 'Pod has', 'Pods have')} not ended", watch=watch, waits_for="Pods to end", **values)
+    result = not_yet(f"{count(len(pods), 'Pod has', 'Pods have')} not terminated", watch=watch, waits_for="Pods to terminate", **values)
     result = with_known_end(result, pods, context, waits=context.rolling_back)
     if change.ref.system != "source":
         if has_only_copies(context):  # else `recorded_nodes` also knows a node whose Pod was deleted by force

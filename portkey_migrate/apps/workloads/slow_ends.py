@@ -42,7 +42,7 @@ def certain_delays(context: Context, pod: Mapping[str, Any], side: str = "source
         if seconds := sleep_before_stop(container):
             yield min(seconds, grace_period(pod)), f"the preStop hook of container {name} sleeps for {duration(seconds)}"
         elif not hook and ignores_sigterm(run_in(context, pod, name, "cat", "/proc/1/status", side=side).stdout):
-            yield grace_period(pod), f"container {name} ignores SIGTERM, so it ends only after its grace period of {duration(grace_period(pod))}"
+            yield grace_period(pod), f"container {name} ignores SIGTERM, so it stops only after its grace period of {duration(grace_period(pod))}"
 
 
 def ignores_sigterm(status: str) -> bool:

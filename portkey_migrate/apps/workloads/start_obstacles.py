@@ -60,7 +60,7 @@ def app_starts_without_its_hosts(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     keys = [ObjectKey(member.kind, member.namespace, member.name) for member in inventory.members if member.replicas]
     if len(keys) <= 1 or not context.rollback_seconds or not inventory.relays:
-        return skip("no workload can wait for another one in a downtime", cluster="source")
+        return skip("no workload can wait for another one during a downtime", cluster="source")
     assignment = read_assignment(context, context.app)
     for key in keys:
         settings = "\n".join("\n".join(_settings_to_call(program)) for program in assignment.programs_of(key))

@@ -40,7 +40,7 @@ _FILE = "sysctls.yaml"
     settled_by=("time",),
 )
 def target_allows_the_sysctls(context: Context) -> CheckResult:
-    """Each node of Talos that can get a Pod of the app allows the unsafe sysctls which that Pod sets."""
+    """Each Talos node that can get a Pod of the app allows the unsafe sysctls which that Pod sets."""
     results = [_of_pods(context, name, spec) for name, spec in _pods(context) if unsafe_sysctls(spec)]
     return worst_of(results, skip("no Pod sets an unsafe sysctl", cluster="target"))
 
@@ -73,8 +73,8 @@ def _of_pods(context: Context, workload: str, spec: Object) -> CheckResult:
     if None not in allowed.values():
         return ok(f"{what}, which Talos allows", cluster="target")
     if context.migration.reached(context.subject, "prepared"):
-        return skip(f"{what}, which its placeholder tries", cluster="target")
-    unread = f"{what}, which Talos forbids by default. `migrate` cannot read the settings of its kubelets, so the preparation will try it"
+        return skip(f"{what}, which its placeholder Pod tests", cluster="target")
+    unread = f"{what}, which Talos forbids by default. `migrate` cannot read the settings of its kubelets, so the preparation will test it"
     return warn(unread, allow_sysctls(context, spec), cluster="target")
 
 
@@ -123,9 +123,9 @@ def allow_sysctls(context: Context, spec: Object) -> list[Fix]:
     if own := sorted({machine.config for machine in plan.nodes.values() if machine.config}):
         fix.append(FileEdit(f"merge it into {listed(own, len(own))}"))
     if not context.can_ask_talos:
-        return fix if plan.nodes else [*fix, Fix("give it to each machine of Talos")]
+        return fix if plan.nodes else [*fix, Fix("apply it to each Talos node")]
     nodes = _possible_nodes(context, spec)
-    fix.append(Fix("apply it to the machines that run Talos:"))
+    fix.append(Fix("apply it to the nodes that run Talos:"))
     fix += (Fix(to_copy=_patch_command(context, node)) for node in nodes)
     if not uses_document and any(node["metadata"]["name"] not in plan.nodes and _knows_the_document(node) for node in nodes):
         fix += [Fix('if Talos answers "kubelet config is already set", use this patch:'), *as_document]

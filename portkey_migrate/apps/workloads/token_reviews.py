@@ -25,7 +25,7 @@ from portkey_migrate.inspection.assignment.token_logins import is_vault
     settled_by=("time",),
 )
 def tokens_can_be_reviewed(context: Context) -> CheckResult:
-    """The move does not part an app that has tokens reviewed from its callers."""
+    """The move does not separate an app that uses TokenReviews from its callers."""
     app = cast("App", context.app)
     assignment = read_assignment(context, app)
     results: list[CheckResult] = []
@@ -34,7 +34,7 @@ def tokens_can_be_reviewed(context: Context) -> CheckResult:
             results += _parted(app.name, reviewer, assignment, context)
         if callers and app.name in assignment.places[reviewer].apps and is_vault(reviewer, assignment.index):
             results.append(_stored_settings(reviewer))
-    return worst_of(results, ok("the move ends no login with a token", cluster="source"))
+    return worst_of(results, ok("the move breaks no login that uses a token", cluster="source"))
 
 
 def _parted(app: str, reviewer: ObjectKey, assignment: Assignment, context: Context) -> Iterator[CheckResult]:
@@ -42,7 +42,7 @@ def _parted(app: str, reviewer: ObjectKey, assignment: Assignment, context: Cont
     of_reviewer = assignment.places[reviewer].apps
     for caller in assignment.token_logins[reviewer]:
         of_caller = assignment.places[caller].apps
-        what = f"{reviewer.name} has tokens reviewed by its own cluster, so {short_kind(caller)} {caller.name} cannot log in with one"
+        what = f"{reviewer.name} validates tokens with its own cluster, so {short_kind(caller)} {caller.name} cannot log in with a token"
         if caller not in assignment.index.workloads:
             if app in of_reviewer:  # each cluster has that store
                 yield report(context, "token-reviews", [caller.name], f"{what} from K3s. Its Secrets there stay as they are", cluster="source")
@@ -55,6 +55,6 @@ def _parted(app: str, reviewer: ObjectKey, assignment: Assignment, context: Cont
 
 def _stored_settings(vault: ObjectKey) -> CheckResult:
     """They are encrypted in its storage, so no check can read them."""
-    what = f"{vault.name} refuses each login on Talos if its Kubernetes login has the address, the CA or a token of K3s"
+    what = f"{vault.name} refuses each login on Talos if its Kubernetes auth method uses the URL, the CA or a token of K3s"
     command = [Fix(to_copy="vault write auth/kubernetes/config \\"), Fix(to_copy="  kubernetes_host=https://kubernetes.default.svc")]
     return warn(what, [Fix("this setting works on both clusters, so make it before the move:"), *command], cluster="source")

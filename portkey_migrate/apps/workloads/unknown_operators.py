@@ -44,7 +44,7 @@ def _guess(key: ObjectKey, manifest: Mapping[str, Any], context: Context | None)
 def _ways_out(app: App, key: ObjectKey, field: str, context: Context | None) -> Iterator[Fix]:
     if field:
         yield FileEdit(f"say how it is stopped, below `{app.name}:` in phases/apps.yaml", f"stop: {{{key.kind}: {{{field}: 0}}}}")
-    reason = "or" if field else "its kind has no number of Pods, so"
+    reason = "or" if field else "its kind has no replica count, so"
     yield FileEdit(f"{reason} apply its manifest on Talos yourself, and add to phases/migration.yaml:")
     yield from lines_to_leave(context.plan if context is not None else None, {"objects": [key.as_in_plans]})
     yield Fix("then", "migrate init --replan")

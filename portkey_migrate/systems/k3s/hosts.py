@@ -125,14 +125,14 @@ class Hosts:
             case "SnapshotCopy":
                 copy = next((one for one in self._copies if (one.key, one.node) == (ref.name, machine.name) and one.intact), None)
                 return Observation(copy._asdict(), uid=copy.file) if copy else Observation(None)
-        raise UnknownName(f"a machine has no {ref.kind}")
+        raise UnknownName(f"a node has no {ref.kind}")
 
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         """`Unit`: the timers of a machine that install updates. `SnapshotCopy`: all copies on this machine, the oldest first."""
         if kind == "SnapshotCopy":
             return [{"metadata": {"name": one.key}, **one._asdict()} for one in self._copies], ""
         if kind != "Unit":
-            raise UnknownName(f"machines have no list of {kind}")
+            raise UnknownName(f"nodes have no list of {kind}")
         units = self._units(Machine.of(namespace), UPDATE_TIMERS)
         return [{"metadata": {"name": name, "namespace": namespace}, **unit} for name, unit in units.items()], ""
 
@@ -146,7 +146,7 @@ class Hosts:
         *greeting, user = ran.stdout.splitlines() or [""]
         if self._login is None and ran.code:
             privilege = "VM.GuestAgent.Unrestricted (VM.Monitor on Proxmox VE 8)"
-            return _last_line(ran), f"start qemu-guest-agent on the machine, allow it guest-exec, and give the token {privilege}"
+            return _last_line(ran), f"start qemu-guest-agent in the VM, allow it guest-exec, and give the token {privilege}"
         if ran.code in _NO_REPLY:  # run by hand, ssh shows an unknown host key and asks
             return _last_line(ran), Fix(to_copy=shell_line(self.command(machine, "true")))
         if ran.code:

@@ -72,7 +72,7 @@ def read_service(read: Read, machine: str, role: str) -> K3sService:
     port = _argument(words, "--https-listen-port") or configured.get("https-listen-port", ("", ""))[0]
     fixed = ""
     if server and (server not in written or not _URL.fullmatch(server)):
-        server, fixed = "", f"a variable in ExecStart of {unit}"
+        server, fixed = "", f"an environment variable in ExecStart of {unit}"
     elif not server and server_file > f"{config_file}.d/{DROP_IN}.yaml":
         fixed = server_file
     service = K3sService(unit, program if program == "k3s" else checked_path(program), checked_path(data_dir).rstrip("/"), config_file, server, fixed)

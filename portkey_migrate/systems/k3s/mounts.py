@@ -28,7 +28,7 @@ class Location(NamedTuple):
     def parse(cls, output: str) -> Location:
         lines = [line.strip() for line in output.splitlines()]
         if len(lines) != len(cls._fields):
-            raise not_understood("the disk of a folder", "findmnt or lsblk", output)
+            raise not_understood("the disk of a directory", "findmnt or lsblk", output)
         return cls(*lines)
 
 

@@ -109,7 +109,7 @@ def _run(read: Read, calls: Sequence[str]) -> list[str]:
     try:
         return [printed[str(place)] for place in range(len(calls))]
     except KeyError:
-        raise CannotTry("the machine has no bash" if text.strip() == _NO_BASH else "the output of the machine is incomplete") from None
+        raise CannotTry("the node has no bash" if text.strip() == _NO_BASH else "the node's output is incomplete") from None
 
 
 def _reply(printed: str) -> bytes | None:
@@ -118,7 +118,7 @@ def _reply(printed: str) -> bytes | None:
     if "reply" in words[-2:]:
         return b"" if words[-1] == "reply" else b64decode(words[-1])
     if printed and not printed.endswith(_OF_THE_NETWORK):
-        raise CannotTry(f"the machine says `{printed.rpartition(': ')[2][:100]}`")
+        raise CannotTry(f"the node says `{printed.rpartition(': ')[2][:100]}`")
     return None
 
 
@@ -128,7 +128,7 @@ def _query(name: str) -> bytes:
     try:
         return message.make_query(name, "A", id=1).to_wire()
     except exception.DNSException:
-        raise CannotTry(f"{name} is no host name") from None
+        raise CannotTry(f"{name} is not a host name") from None
 
 
 def _answer(reply: bytes | None) -> Answer:
@@ -137,7 +137,7 @@ def _answer(reply: bytes | None) -> Answer:
     try:
         parsed = message.from_wire(reply or b"", raise_on_truncation=True)
     except message.Truncated:
-        raise CannotTry("the name server answers only over TCP") from None
+        raise CannotTry("the DNS server answers only over TCP") from None
     except exception.DNSException:
         return Answer()
     addresses: list[str] = []

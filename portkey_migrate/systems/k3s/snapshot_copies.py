@@ -52,7 +52,7 @@ class SnapshotCopies:
     def write(self, file: str, size: int, sha256: str, blocks: Iterable[bytes], token: bytes) -> None:
         """Writes a snapshot and its token. Raises `SendRefused` if what arrived is not what the server has."""
         if _NAME.fullmatch(file) is None:
-            raise Blocked(f"{file[:80]!a} is not the name of a snapshot by `migrate`")
+            raise Blocked(f"{file[:80]!a} is not the name of a snapshot taken by `migrate`")
         folder = self._path()
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         require_private(folder)
@@ -68,7 +68,7 @@ class SnapshotCopies:
     def _path(self) -> Path:
         if self._folder is None:
             fix = Fix("add to phases/migration.yaml", "etcd-snapshots: ~/etcd-snapshots")
-            raise Blocked("the plan has no folder for etcd snapshots", fix=fix, hint="migrate lint")
+            raise Blocked("the plan has no directory for etcd snapshots", fix=fix, hint="migrate lint")
         return self._folder
 
 

@@ -98,7 +98,7 @@ def url(name: str, namespace: str = "", object_name: str = "") -> str:
     """The URL path for a stable kind of Kubernetes."""
     kind = kind_of(name)
     if not kind.versions:
-        raise UnknownName(f"only a cluster knows the address of the kind {name}")
+        raise UnknownName(f"only a cluster knows the API path of the kind {name}")
     return kind.path(namespace, object_name)
 
 
@@ -207,7 +207,7 @@ def discover(kube: Server, group: str | None) -> ServedKinds:
                     if group in (None, name):
                         _add_version(served, kube, name, version)
             case _:
-                raise Unreachable(f"the {kube.side} does not list its kinds", why=f"{root} is not the API of Kubernetes")
+                raise Unreachable(f"the {kube.side} does not list its kinds", why=f"{root} is not the Kubernetes API")
     return served
 
 
@@ -249,5 +249,5 @@ def not_served_text(side: str, name: str) -> tuple[str, str]:
     if product := next((product.title or product.name for product in products_of_kind(f"{kind}.{group}")), ""):
         return f"the {side} has no API for {kind_of(name).argument}, which is part of {product}", f"install {product} on the {side}"
     if "." in name:
-        return f"the {side} has no API for {name}", f"install the program that defines this kind on the {side}"
+        return f"the {side} has no API for {name}", f"install the component that defines this kind on the {side}"
     return f"the {side} has no API for {name}", "its version of Kubernetes does not have this kind"

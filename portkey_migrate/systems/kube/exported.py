@@ -33,7 +33,7 @@ def export(kube: Kube, certificates: Mapping[str, Any] | None = None) -> str:
     if listing.unread:
         why = "; ".join(f"{name}: {reason}" for name, reason in sorted(listing.unread.items()))
         is_forbidden = "forbidden" in listing.unread.values()
-        fix = "`migrate roles` prints the role that may list them" if is_forbidden else "Start the program that serves them, or remove its API"
+        fix = "`migrate roles` prints the role that may list them" if is_forbidden else "Start the component that serves them, or remove its API"
         raise SendRefused(0, "Incomplete", f"K3s does not list all of its objects ({why}). {fix}")
     kinds = [replace(kube.catalog.remembered(name), verbs=listing.kinds[name].verbs) for name in listing.objects]
     saved = {
@@ -103,7 +103,7 @@ class ExportedKube(Kube):
         self._refuse(str(change.ref))
 
     def _refuse(self, what: str) -> NoReturn:
-        raise Unreachable("K3s has ended", why=what, hint=Hint("migrate rollback all", "starts K3s again"))
+        raise Unreachable("K3s is decommissioned", why=what, hint=Hint("migrate rollback all", "starts K3s again"))
 
 
 def _split(path: str) -> tuple[str, str, str, str]:

@@ -66,7 +66,7 @@ class JournalSecrets:
         """Replaces neither the copy of another journal nor a newer one."""
         first = self._call("GET", JOURNAL_SECRET)
         if first is not None and _annotation(first, _JOURNAL) != copy.lineage:
-            raise SendRefused(0, "AlreadyExists", f"Secret {OWN_NAMESPACE}/{JOURNAL_SECRET} has another journal. Delete it if that one has ended")
+            raise SendRefused(0, "AlreadyExists", f"Secret {OWN_NAMESPACE}/{JOURNAL_SECRET} has another journal. Delete it if that migration is over")
         if first is not None and parse_position(_annotation(first, _POSITION)) > copy.position:
             raise SendRefused(0, "Newer", "it has a newer copy")
         parts = [copy.content[start : start + PART_SIZE] for start in range(0, len(copy.content), PART_SIZE)]

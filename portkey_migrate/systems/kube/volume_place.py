@@ -68,7 +68,7 @@ def request(change: Change, seen: Observation) -> Request:
     if found[PLACE] == wanted[PLACE]:
         return _set_policy("policy", wanted[POLICY], seen)
     if found[PLACE] != change.sent_only[LEAVES] and not found["is_ending"]:
-        what = f"volume {change.ref.name} leads to {found[PLACE] or 'other storage'}, and not to {change.sent_only[LEAVES]}"
+        what = f"PV {change.ref.name} points to {found[PLACE] or 'other storage'}, and not to {change.sent_only[LEAVES]}"
         raise SendRefused(HTTPStatus.CONFLICT, "OtherPlace", what)
     if found[POLICY] != "Retain":
         return _set_policy("retain", "Retain", seen)

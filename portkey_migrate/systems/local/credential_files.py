@@ -33,7 +33,7 @@ def require_private(path: Path) -> None:
     can_change = me in (0, state.st_uid)
     mode = 700 if path.is_dir() else 600
     raise Usage(
-        f"{path} contains credentials, and other users of this machine can read it (mode {state.st_mode & 0o777:04o})",
+        f"{path} contains credentials, and other users of this computer can read it (mode {state.st_mode & 0o777:04o})",
         why="" if can_change else "it belongs to another user; make your own copy outside of any Git repository, and name that one instead",
         hint=shell_line(["chmod", mode, path]) if can_change else copy_command(path),
     )

@@ -124,7 +124,7 @@ class Proxmox(ProxmoxQuestions):
         ends, waited = self.clock.monotonic() + _LONGEST_TASK, False
         while running := self._running_tasks(host, vm):
             if self.clock.monotonic() >= ends:
-                raise SendRefused(0, "Busy", f"a task of VM {vm} has not ended: {running[0]}")
+                raise SendRefused(0, "Busy", f"a task of VM {vm} has not finished: {running[0]}")
             waited = True
             self.clock.sleep(_POLL_INTERVAL)
         if waited:

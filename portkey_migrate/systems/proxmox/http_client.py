@@ -54,16 +54,16 @@ class HttpClient:
     def __init__(self, url: str, token: str, transport: Transport, clock: Clock, fingerprint: str, *, patient: bool = True) -> None:
         parts, token_parts = urlsplit(url if "//" in url else f"https://{url}"), _TOKEN.fullmatch(token)
         if parts.scheme != "https" or not parts.hostname:
-            raise Usage("the URL of Proxmox should be https://HOST:8006", hint="migrate preflight")
+            raise Usage("the Proxmox URL should be https://HOST:8006", hint="migrate preflight")
         if token_parts is None:
             # Not quoted: the value can be a secret.
-            raise Usage("the token of Proxmox should be USER@REALM!NAME=SECRET", hint="migrate preflight")
+            raise Usage("the Proxmox token should be USER@REALM!NAME=SECRET", hint="migrate preflight")
         self.host, self.port = parts.hostname, parts.port or _PORT
         self._token, self._transport, self._clock = token_parts, transport, clock
         self._fingerprint = fingerprint.replace(":", "").lower()
         if self._fingerprint and not _SHA256.fullmatch(self._fingerprint):
             raise Usage(
-                "the fingerprint of Proxmox should be a SHA-256 fingerprint (64 hexadecimal digits)",
+                "the Proxmox fingerprint should be a SHA-256 fingerprint (64 hexadecimal digits)",
                 why=f"this command prints it; compare it with the one that the host itself shows: {self._fingerprint_command()}",
                 hint="migrate preflight",
             )  # fmt: skip

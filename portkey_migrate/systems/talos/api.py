@@ -43,8 +43,8 @@ _AGAIN = ("not available yet", "not in sync yet", "code = AlreadyExists", "membe
 def state_of(machine: MachineStatus) -> str:
     """What a machine does, to follow its name in a sentence."""
     if machine.get("foreign"):
-        return "has a certificate from other secrets than those of `migrate`"
-    return "does not answer as a Talos machine" if machine["stage"] == "absent" else f"is {machine['stage']}"
+        return "has a certificate that was not made from the secrets of `migrate`"
+    return "does not answer as a Talos node" if machine["stage"] == "absent" else f"is {machine['stage']}"
 
 
 class Talos(Talosctl, System):

@@ -67,7 +67,7 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
     if used := next((disk for disk in hardware.disks if disk.has_talos), None):
         erase = shell_line(["wipefs", "--all", used.lasting_name])
         raise Blocked(
-            f"{used} of {node.name} has Talos already, so the Talos ISO would halt",
+            f"{used} of {node.name} already has Talos on it, so the Talos ISO would halt",
             fix=Fix(f"save what you need from it, then run on {node.name}", erase),
         )
     found = _named_on_old_system(hardware, node, own)
@@ -80,7 +80,7 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
         raise Blocked(f"the diskSelector of {node.name} could match {_listed(found)}", why=use_link)
     for disk in found:
         if value_at(own, "diskSelector.serial") and disk.name.startswith("/dev/sd"):
-            raise Blocked(f"Talos can report another serial, or none, for {disk} of {node.name}", why=use_link)
+            raise Blocked(f"Talos can report a different serial, or none, for {disk} of {node.name}", why=use_link)
         if len(hardware.disks) > 1 and not _identity(disk, hardware.disks):
             raise Blocked(
                 f"{disk} of {node.name} has no serial, WWID or link in {_BY_ID} of its own, so it could be confused with another disk",
@@ -128,7 +128,7 @@ def refuse_other_disk_in_patches(disks: Sequence[Disk], erased: Sequence[Disk], 
         if not patched or named(disks, node, patched) == [*erased]:
             return
     fix = Fix(f"remove `disk` and `diskSelector` from `machine.install` in {last_file}. The plan chooses the disk")
-    raise Blocked(f"{last_file} could make Talos erase another disk of {node.name} than {_listed(erased)}", fix=fix)
+    raise Blocked(f"{last_file} could make Talos erase a disk of {node.name} other than {_listed(erased)}", fix=fix)
 
 
 def found_again(old: Disk, before: Sequence[Disk], now: Sequence[Disk], node: Node) -> Disk:
@@ -139,8 +139,8 @@ def found_again(old: Disk, before: Sequence[Disk], now: Sequence[Disk], node: No
         same = [*now]  # the only disk of the machine
     if len(same) != 1 or same[0].size != old.size:
         raise Blocked(
-            f"Talos does not find {old} of {node.name} for certain; it finds {_listed(now)}",
-            why="connect the disks as they were when K3s ran, and remove other ones",
+            f"Talos cannot identify {old} of {node.name} with certainty; it finds {_listed(now)}",
+            why="connect the disks as they were when K3s ran, and remove any others",
         )
     if same[0].content and not old.content:
         raise Blocked(f"{old} of {node.name} is not empty any more: Talos finds {same[0]}", fix=Fix(to_copy=f"migrate rollback node {node.name}"))
@@ -154,7 +154,7 @@ def new_disk_of_vm(drives: Mapping[str, str], now: Sequence[Disk], node: Node) -
     found = same or now
     if len(found) != 1 or found[0].content:
         raise Blocked(
-            f"Talos does not find the new, empty disk of {node.name} for certain; it finds {_listed(now)}",
+            f"Talos cannot identify the new, empty disk of {node.name} with certainty; it finds {_listed(now)}",
             fix=Fix("compare them with the disks in", f"qm config {shell_word(node.vm)}"),
         )
     return found[0]

@@ -151,14 +151,14 @@ class Talosctl:
         """Runs `talosctl` if its minor version is that of the machines."""
         if not self.talos:
             raise Blocked(
-                "the plan does not say which version of Talos the machines get",
+                "the plan does not say which Talos version the nodes get",
                 fix=Fix(to_copy=f"target: {{talos: {PROPOSED_TALOS}}}"),
                 hint="migrate lint",
             )
         if minor(self.version()) != minor(self.talos):
             show = shell_line([*self.words, "version", "--client"])
             found = self.version() or "of an unknown version"
-            raise Blocked(f"talosctl is {found}, and the plan's machines have Talos {self.talos}", why=show, hint=download(self.talos))
+            raise Blocked(f"talosctl is {found}, and the plan's nodes have Talos {self.talos}", why=show, hint=download(self.talos))
         return self._run([*self.words, *arguments], timeout, stdin)
 
     def version(self) -> str:

@@ -135,7 +135,7 @@ def rendering_of(context: Context, application: Object) -> CheckResult:
     if error := _condition(application, "InvalidSpecError", "ComparisonError", "UnknownError"):
         return _failure(context, application, error)
     is_compared = value_at(application, "status.sync.status") in ("Synced", "OutOfSync")
-    return ok("Argo CD has rendered it", cluster="target") if is_compared else _waiting(application, "is not compared with Git yet")
+    return ok("Argo CD has rendered it", cluster="target") if is_compared else _waiting(application, "has not been compared with Git yet")
 
 
 def progress_of(context: Context, application: Object) -> CheckResult:
@@ -209,7 +209,7 @@ def _condition(application: Object, *types: str) -> str:
 def _failure(context: Context, application: Object, message: str) -> CheckResult:
     name = application["metadata"]["name"]
     fix = [Fix("correct that, and then:"), *refresh_command(context, name, "hard")]
-    return block(f"Argo CD on Talos says of Application {name}: {words_of(message)}", fix, cluster="target")
+    return block(f"Argo CD on Talos reports for Application {name}: {words_of(message)}", fix, cluster="target")
 
 
 def _waiting(application: Object, state: str) -> CheckResult:

@@ -129,23 +129,23 @@ def _sets_tolerate(context: Context) -> CheckResult:
     sources="facts/argo-cd#a-second-argo-cd-on-one-repository, facts/argo-cd#automated-sync-off",
 )
 def target_gitops_is_paused(context: Context) -> CheckResult:  # noqa: PLR0911 (one for each verdict)
-    """The app's Applications exist on the target, Argo CD there can render them, they restore no backup, and their automated sync is off."""
+    """The app's Applications exist on Talos, Argo CD there can render them, they restore no backup, and their automated sync is off."""
     if inventory_of(context).installed:
-        return skip("the target has the app from its platform, not from an Application", cluster="target")
+        return skip("Talos gets the app from its platform, not from an Application", cluster="target")
     if not inventory_of(context).applications:
         return skip("no Application deploys the app", cluster="target")
     values = {"threshold": "off", "cluster": "target"}
     for name, application in _applications(context, "target").items():
         if application is None and (task := task_for_method(context.tasks_ahead, COPY_APPLICATIONS)):
-            return pending(task, f"Application {name} is not on the target")
+            return pending(task, f"Application {name} is not on Talos")
         if application is None:
-            fix: Fix = FileEdit(f"commit {name} to the target's allow-list, with automated sync off")
+            fix: Fix = FileEdit(f"commit {name} to the allow-list for Talos, with automated sync off")
             if COPY_APPLICATIONS in context.plan.tasks:
                 verbs = ("rollback", "advance") if context.migration.reached(f"task/{COPY_APPLICATIONS}", "done") else ("advance",)
                 fix = Fix(to_copy=" && ".join(f"migrate {verb} task {COPY_APPLICATIONS}" for verb in verbs))
-            return block(f"Application {name} is not on the target", fix, cluster="target")
+            return block(f"Application {name} is not on Talos", fix, cluster="target")
         if is_automated(application):
-            fix = FileEdit("commit to the target's ApplicationSet: no spec.template.spec.syncPolicy.automated")
+            fix = FileEdit("commit to the ApplicationSet for Talos: no spec.template.spec.syncPolicy.automated")
             return block(f"automated sync of Application {name} is on", fix, value=value_at(application, AUTOMATED), **values)
         has_begun = context.migration.reached(context.subject, "prepared")  # then only the commit refuses a restore
         if not (result := (None if has_begun else _restore_by(application)) or rendering_of(context, application)).passes:
@@ -157,7 +157,7 @@ def _restore_by(application: Mapping[str, Any]) -> CheckResult | None:
     """Automatic sync can leave no object out, and a new ReplicationDestination runs at once (facts/volsync#restores-happen-once)."""
     names = [entry["name"] for entry in in_git(application, "ReplicationDestination") if entry.get("status") != "Synced"]
     what = f"Application {application['metadata']['name']} would restore an old backup on Talos with ReplicationDestination {listed(names)}"
-    return block(what, "take that out of the revision that Talos follows, and leave the claim as it is", cluster="target") if names else None
+    return block(what, "take that out of the revision that Talos follows, and leave the PVC as it is", cluster="target") if names else None
 
 
 @check(scenario="pause-reverted", when="moving", timeout=30.0, sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal")
@@ -189,7 +189,7 @@ def gitops_stays_paused(context: Context) -> CheckResult:
 
 @check(scenario="drift-on-release", when="between", reads=("target",), sources="facts/argo-cd#drift-on-resume")
 def no_drift_before_release(context: Context) -> CheckResult:
-    """With automated sync on, Argo CD on the target would change only objects that this move created."""
+    """With automated sync on, Argo CD on Talos would change only objects that this move created."""
     results = (_drift(context, name, application) for name, application in _applications(context, "target").items())
     return first_problem(results, none=unknown("the app has no Application", cluster="target"))
 
@@ -197,7 +197,7 @@ def no_drift_before_release(context: Context) -> CheckResult:
 def _drift(context: Context, name: str, application: Mapping[str, Any] | None) -> CheckResult:
     watch = context.application("target", "")
     if application is None:
-        return block(f"Application {name} is not on the target", cluster="target")
+        return block(f"Application {name} is not on Talos", cluster="target")
     status = value_at(application, "status.sync.status")
     if application.get("operation") or value_at(application, "status.operationState.phase") == "Running":
         return not_yet("a sync operation is running", watch=watch, waits_for="Argo CD to finish its operation", cluster="target")
@@ -235,7 +235,7 @@ def _differences(context: Context, name: str, application: Mapping[str, Any]) ->
         refs = [ref for ref in refs if on_target[ref] is not None and not _is_ours(ref, on_target[ref], inventory)]
     foreign = sorted(f"{ref.kind} {ref.name}" for ref in refs)
     values = {"value": len(foreign), "threshold": 0, "cluster": "target"}
-    look = f"look at the diff of Application {name} in the Argo CD of Talos"
+    look = f"look at the diff of Application {name} in Argo CD on Talos"
     if foreign:
         remedy = f"{look}, then commit the wanted values"
         return block(f"Argo CD would change {', '.join(foreign)}", remedy, **values)

@@ -150,9 +150,9 @@ class StagedSync(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is None:
-            raise Blocked(f"Application {self.application} is not on the target", check="target-gitops-is-paused")
+            raise Blocked(f"Application {self.application} is not on Talos", check="target-gitops-is-paused")
         if not self._staged(context) and len(self._resources(context)) < len(self._listed(context)):
-            raise Blocked(f"Application {self.application} on the target has no object of the app", why="an empty selection would sync all of them")
+            raise Blocked(f"Application {self.application} on Talos has no object of the app", why="an empty selection would sync all of them")
         return {"tag": context.key}
 
     def sent_only(self, context: Context) -> Fields:

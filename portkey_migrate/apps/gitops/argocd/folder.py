@@ -276,9 +276,9 @@ def _locate(chosen: str, url: str, deployers: Sequence[Object]) -> Location:
         finder = next((ObjectKey.of(deployer) for deployer in deployers if any(_finds(deployer, url, top))), None)
         if finder is None:
             return Location(str(top))
-        what = f"{finder.kind} {finder.name} would deploy Talos' folder {top} in Git"
+        what = f"{finder.kind} {finder.name} would deploy the Talos directory {top} in Git"
     raise Blocked(
-        what, fix=Fix("exclude it there, or name another folder in phases/migration.yaml", "target: {git-folder: PATH}"), hint="migrate git"
+        what, fix=Fix("exclude it there, or name another directory in phases/migration.yaml", "target: {git-folder: PATH}"), hint="migrate git"
     )
 
 

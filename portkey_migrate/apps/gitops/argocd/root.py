@@ -87,7 +87,7 @@ def folder_is_applied(context: Context) -> CheckResult:
         return _are_applied(context, copied, "Argo CD on Talos has the Applications of the platform")
     root = context.get(context.application("target", ROOT)).object
     if root is None or value_at(root, _DIRECTORY):
-        return block("Talos does not follow its folder in Git", Fix(to_copy="migrate advance task git-takes-over"), cluster="target")
+        return block("Talos does not follow its directory in Git", Fix(to_copy="migrate advance task git-takes-over"), cluster="target")
     if not (result := progress_of(context, root)).passes:
         return result
     names = [entry["name"] for entry in in_git(root, "Application")]
@@ -117,7 +117,7 @@ def _sets_from_k3s(context: Context) -> list[Object]:
 def _has_adopted(context: Context, application_set: Object) -> CheckResult:
     name, error = application_set["metadata"]["name"], condition_of(application_set, "ErrorOccurred")
     if error.get("status") == "True":
-        what = f"Argo CD on Talos says of ApplicationSet {name}: {words_of(error.get('message', ''))}"
+        what = f"Argo CD on Talos reports for ApplicationSet {name}: {words_of(error.get('message', ''))}"
         return block(what, "correct that. Argo CD tries again within three minutes", cluster="target")
     applications = context.list("target", "Application", application_set["metadata"]["namespace"])
     generated = {found["metadata"]["name"] for found in applications if generator_of(found) == name}

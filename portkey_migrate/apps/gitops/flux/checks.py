@@ -78,7 +78,7 @@ def flux_stays_paused(context: Context) -> CheckResult:
 
 @check(product=FLUX, real_case="test_git.py::test_one_kustomization_for_the_whole_repository", timeout=120.0, sources="facts/flux#results")
 def flux_can_take_over(context: Context) -> CheckResult:
-    """Flux on Talos has the app's sources, variables, keys and accounts, and Talos admits the other objects that its Kustomization applies."""
+    """Flux on Talos has the app's sources, variables, keys and ServiceAccounts, and Talos admits the other objects of its Kustomization."""
     if not inventory_of(context).adapts_kustomizations:
         return skip("Flux will not take the app over", cluster="target")
     if not (needs := _needs_are_met(context)).passes:
@@ -116,7 +116,7 @@ def _is_usable(context: Context, key: ObjectKey, *, is_variables: bool) -> Check
         return ok()  # the move has not begun, and will copy it
     original = context.get(key.ref("source")).object if found is None or is_variables else None
     if found is None:
-        return block(f"Flux needs {named}, which Talos lacks", "create it there as K3s has it", cluster="target") if original else ok()
+        return block(f"Flux needs {named}, which Talos lacks", "create it there as it is on K3s", cluster="target") if original else ok()
     if missing := sorted({*(value_at(original, "data") or ())} - {*(found.get("data") or ())}):
         return block(f"{named} on Talos lacks the variables {listed(missing)}", "add them there", cluster="target")
     # A repository of charts in a registry has no status.
@@ -134,7 +134,7 @@ def _refusal(context: Context, key: ObjectKey, original: Object) -> str:
 
 @check(scenario="drift-on-release", when="between", reads=("target",), sources="facts/flux#drift, facts/flux#suspending")
 def flux_can_resume(context: Context) -> CheckResult:
-    """Git does not suspend the app on the target, and Flux would revert no change that somebody has made there."""
+    """Git does not suspend the app on Talos, and Flux would revert no change that somebody has made there."""
     inventory = inventory_of(context)
     copied = [name for name in inventory.deployed_by if name in inventory.objects]
     for name in copied:
@@ -142,7 +142,7 @@ def flux_can_resume(context: Context) -> CheckResult:
         found = context.get(Ref("target", kind, namespace, short)).object
         if value_at(found, SUSPEND) and not value_at(found, MADE_BY_FIELD):
             remedy = FileEdit(f"commit: remove `suspend: true` from {kind} {short}")
-            return block(f"Git suspends {kind} {short} on the target", remedy, cluster="target")
+            return block(f"Git suspends {kind} {short} on Talos", remedy, cluster="target")
     if not (needs := _needs_are_met(context)).passes:
         return needs
     changed: list[str] = []
@@ -191,23 +191,23 @@ def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str
     for name in inventory.deployed_by:
         kind, namespace, short = name.split("/")
         if name not in copied and not context.exists(Ref("target", kind, namespace, short + PARENT_SUFFIX)):
-            yield f"{kind} {short} deploys other Kustomizations, so the app follows Git only with Talos' own folder", Fix(to_copy="migrate git")
+            yield f"{kind} {short} deploys other Kustomizations, so the app follows Git only through the Talos directory", Fix(to_copy="migrate git")
         elif waiting := waiting_for(context, Ref("target", kind, namespace, short), f"resume-flux:target/{kind}/{short}"):
             resume = FLUX_CLI.line(context, "target", namespace, "resume", kind.lower(), short)
             fix = FileEdit("commit the other apps. If these objects do not move, take them out of Git, then", resume)
             yield f"{kind} {short} stays suspended on Talos, because it also deploys {listed(waiting)}", fix
         elif restarted := _pinned_workloads_of_others(context, name):
-            fix = FileEdit("commit this app at a time at which they may restart")
+            fix = FileEdit("commit this app at a time when they can be restarted")
             yield f"Flux restarts {listed(restarted)} once, to give their images the tags in Git", fix
     for member in inventory.members if copied and (inventory.volumes or inventory.shares) else ():
         if member.kind == "Deployment" and member.tagged_images and updates_side_by_side(context.get(member.ref("target")).object):
             what = f"Deployment {member.name} has a rolling update, so two Pods use its volume for a moment when Flux restarts it"
-            yield what, Fix("if the app does not allow that, first commit for it", "strategy: {type: Recreate}")
+            yield what, Fix("if the app does not allow that, first commit this to its Deployment", "strategy: {type: Recreate}")
     for backup in inventory.backups:
         if (found := context.get(Ref("target", "ReplicationSource", *backup.split("/"))).object) and deployer_of(found, RELEASE):
             continue  # `backups-can-continue` has said what its chart does
-        later = Fix("after K3s has ended, remove the annotation kustomize.toolkit.fluxcd.io/reconcile from it")
-        yield f"Flux does not update ReplicationSource {backup}, because Git names the repository of K3s", later
+        later = Fix("after K3s is decommissioned, remove the annotation kustomize.toolkit.fluxcd.io/reconcile from it")
+        yield f"Flux does not update ReplicationSource {backup}, because Git names the repository that K3s uses", later
 
 
 def _pinned_workloads_of_others(context: Context, deployer: str) -> list[str]:

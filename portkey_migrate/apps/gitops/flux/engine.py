@@ -57,7 +57,7 @@ class Flux(GitOps):
         """Those of the app, and at last the objects of Flux. Talos has a Kustomization of its own in place of one that deploys Kustomizations."""
         source, target = ingress_of(inventory.platforms, "source"), ingress_of(inventory.platforms, "target")
         if inventory.deployed_by and changing_class(inventory):
-            raise Blocked(f"Git contains routes for {source.name}, and Flux would apply them on the target, which has {target.name}")
+            raise Blocked(f"Git contains routes for {source.name}, and Flux would apply them on Talos, which has {target.name}")
         parents = {str(key) for key, kustomization in read_kustomizations(context).by_key.items() if kustomization.is_parent}
         copied = (name for name in inventory.deployed_by if name not in parents)
         return objects_to_copy([*super().objects(inventory, context), *copied], inventory, context)
@@ -122,11 +122,11 @@ def _announce_restart(inventory: AppInventory) -> list[Item]:
         return []
     when = "when the last app of its Kustomization or HelmRelease is committed" if inventory.shared_deployers else "now"
     if not set(inventory.deployed_by) & set(inventory.objects):
-        when = "as soon as Talos follows its own folder in Git"
+        when = "as soon as Talos follows its own directory in Git"
     return [
         Confirm(
-            f"Flux takes over {listed(restarted)} {when}. An image that Git names by a tag loses the digest that the move has added, "
-            "and its Pods restart once. Continue?"
+            f"Flux takes over {listed(restarted)} {when}. Where Git names an image by a tag, Flux replaces the pinned digest with that tag, "
+            "so those Pods restart once. Continue?"
         )
     ]
 

@@ -78,7 +78,7 @@ class FluxFolder:
 
     def _about_pruning(self) -> list[str]:
         names = [key.name for key, moving in self.moving.items() if value_at(moving.manifest, "spec.prune") and not moving.runs_apps]
-        reason = "so that clearing the directory of K3s deletes nothing. Turn it on again after that"
+        reason = "so that clearing the K3s directory deletes nothing. Turn it on again after that"
         return [f"On Talos, these Kustomizations get `prune: false`, {reason}: {', '.join(names)}"] if names else []
 
     def spec_of(self, moving: OnTalos) -> dict[str, Any]:

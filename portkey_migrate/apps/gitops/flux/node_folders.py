@@ -21,11 +21,11 @@ from portkey_migrate.core.steps import inventory_of
     sources="facts/flux#drift",
 )
 def flux_mounts_no_copied_folder(context: Context) -> CheckResult:
-    """Flux deploys no `hostPath` that becomes a claim on Talos. It does not show what it would apply, so Git needs that claim before the move."""
+    """Flux deploys no `hostPath` that becomes a PVC on Talos. It does not show what it would apply, so Git needs that PVC before the move."""
     inventory = inventory_of(context)
     app = context.app
     if not inventory.deployed_by or not inventory.folders:
-        return ok("Flux mounts no folder of a node", cluster="source")
+        return ok("Flux mounts no directory from a node", cluster="source")
     fix = []
     for volume in inventory.folders:
         fix += claim_in_its_place(volume)

@@ -96,5 +96,5 @@ def progress_of(context: Context, manifest: Object, outdated: Iterable[str] = ()
     if is_current and ready.get("status") == "False" and not any(words in message for words in (*_PASSING, *outdated)):
         subject = ["source", kind.removesuffix("Repository").replace("HelmChart", "chart").lower()] if is_source(key) else [kind.lower()]
         fix = Fix("correct that, and then on Talos", FLUX_CLI.line(context, "target", key.namespace, "reconcile", *subject, key.name))
-        return block(f"Flux says of {kind} {key.name}: {message}", fix, cluster="target")
+        return block(f"Flux reports for {kind} {key.name}: {message}", fix, cluster="target")
     return not_yet(f"{kind} {key.name}: {message or 'Flux has not answered yet'}", watch, "Flux to apply it", cluster="target").normal_for(60)

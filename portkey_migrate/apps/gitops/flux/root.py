@@ -101,7 +101,7 @@ class GiveInlineSettings(StepOnTalos):
         if moving is not None and (changed := folder.changed_inline_fields(moving)):
             what = f"Kustomization {self.object} differs between the clusters in {listed(changed)}, so this would change what runs on Talos"
             edit = KUBECTL.line(context, "target", moving.key_on_talos.namespace, "edit", "kustomization", moving.key_on_talos.name)
-            raise Blocked(what, fix=Fix("make them equal, in the Git of K3s or on Talos", edit))
+            raise Blocked(what, fix=Fix("make them equal, in Git for K3s or directly on Talos", edit))
         return flatten(folder.spec_of(moving), "spec") if moving is not None else {}
 
 
@@ -132,14 +132,14 @@ def takeover_items(objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]
 def folder_is_applied(context: Context, on_talos: ClusterObjects) -> CheckResult:
     root = next((manifest for manifest in on_talos.list(KUSTOMIZATION) if manifest["metadata"]["name"] == ROOT), None)
     if root is None or value_at(root, _PATCHES) == _ONLY_THE_MARKER:
-        return block("Talos does not follow its folder in Git", Fix(to_copy="migrate advance task git-takes-over"), cluster="target")
+        return block("Talos does not follow its directory in Git", Fix(to_copy="migrate advance task git-takes-over"), cluster="target")
     if value_at(root, "status.lastHandledReconcileAt") != value_at(root, _REQUESTED):
         return not_yet(f"Kustomization {ROOT} has not run yet", Ref("target", KUSTOMIZATION, "", ""), "Flux to apply it", cluster="target")
     if not (result := progress_of(context, root)).passes:
         return result
     if ObjectKey.of(root) not in applied_by(root):
         fix = CommitOfTalosFolder("run `migrate git`, then commit and push what it writes")
-        return block(f"the folder in Git lacks Kustomization {ROOT}", fix, cluster="target")
+        return block(f"the directory in Git lacks Kustomization {ROOT}", fix, cluster="target")
     return _are_ready(context, [manifest for key in applied_by(root) if key.kind in (KUSTOMIZATION, RELEASE) and (manifest := on_talos.get(key))])
 
 
@@ -175,7 +175,7 @@ def has_let_go(context: Context) -> CheckResult:
             fix = (
                 CommitOfTalosFolder("run `migrate git`, commit and push what it writes, and let Flux fetch that")
                 if holder.name == ROOT
-                else "take that out of Talos' folder in Git"
+                else "take that out of the Talos directory in Git"
                 if own.intersection(applied_by(manifest)) and holder not in own
                 else Fix("on Talos", suspend)
             )

@@ -41,7 +41,7 @@ def losses(release: Rendering, context: Context) -> Iterator[CheckResult]:
     if paths:
         parts = [_described(key, differing, is_rendered=key in ours) for key, differing in paths.items()]
         what = f"{release.task} would differ from K3s: {listed(parts, _SHOWN)}"
-        fix = "if K3s has this from a change by hand, or from values that were not found, add it to `overrides` or `--values` of that task"
+        fix = "if K3s has this from a manual change, or from values that were not found, add it to `overrides` or `--values` of that task"
         yield report(context, "release-differs", map(_named, paths), what, fix, subject=f"task/{release.task}")
 
 

@@ -39,7 +39,7 @@ def obstacles(release: Rendering, earlier: Sequence[Rendering], context: Context
         upgrade = Fix("upgrade this component on K3s to a version without that kind, and then run", "migrate init --replan")
         yield report(context, "undefined-kinds", [kind], what, how_to_open_gate(kind, version) or upgrade, subject=subject)
     if taken := sorted("/".join(filter(None, key)) for key in _made_earlier(release, earlier, tasks, context)):
-        what = f"{release.task} would fail, because an earlier task makes {listed(taken)}, which its chart has too"
+        what = f"{release.task} would fail, because an earlier task creates {listed(taken)}, which its chart also contains"
         fix = [FileEdit("add to its `run`", "--take-ownership")]
         yield report(context, "made-earlier", [], what, fix, subject=subject, is_certain=True)
 

@@ -59,7 +59,7 @@ def platform_can_be_copied(context: Context) -> CheckResult:
 
 def _undecided(fates: Fates) -> Iterator[CheckResult]:
     if names := [component.name for component in fates.components if component.way is Way.UNDECIDED]:
-        advice = FileEdit("add to phases/migration.yaml. With `leave` in place of `carry`, it ends with K3s:")
+        advice = FileEdit("add to phases/migration.yaml. With `leave` in place of `carry`, it is lost when K3s is decommissioned:")
         what = f"the plan neither carries nor leaves {listed(names)}, which may act outside the cluster"
         yield block(what, [advice, *file_lines("components:", *(f"  {name}: carry" for name in names))])
 
@@ -107,7 +107,7 @@ def how_to_open_gate(kind: str, version: str) -> list[Fix]:
         return []
     flags = {"runtime-config": f"{version}=true", "feature-gates": f"{kind.removesuffix('Binding')}=true"}
     return [
-        FileEdit("give the control plane nodes of Talos this patch, with the gates of K3s:"),
+        FileEdit("apply this patch to the Talos control plane nodes, with the feature gates that K3s uses:"),
         *patch_lines({"cluster": {"apiServer": {"extraArgs": flags}}}),
     ]
 
@@ -142,7 +142,7 @@ def _nodes(key: ObjectKey, fates: Fates, context: Context) -> Iterator[CheckResu
     unmet = [demand for demand in shortfall.unmet if not demand.is_detected and any(map(demand.is_met_by, on_k3s))] if shortfall else []
     if shortfall is None or not unmet:
         return
-    what = f"selects {listed([*map(str, unmet)])}, which no node of Talos has"
+    what = f"selects {listed([*map(str, unmet)])}, which no Talos node has"
     if all(demand.is_label for demand in unmet):
         fix = label_node(context, shortfall.node, {demand.key: next(iter(demand.values), "true") for demand in unmet})
     else:
@@ -164,7 +164,7 @@ def _volumes(key: ObjectKey, fates: Fates, context: Context) -> Iterator[CheckRe
 
 def _images(key: ObjectKey, context: Context) -> Iterator[CheckResult]:
     if containers := sorted(imported_images(context, key.ref("source"))):
-        yield _problem(key, f"has an image from no registry in {listed(containers)}", "push it to a registry, and use it from there on K3s", context)
+        yield _problem(key, f"has a non-registry image in {listed(containers)}", "push it to a registry, and use it from there on K3s", context)
 
 
 # ---- after the copy ----
@@ -172,14 +172,14 @@ def _images(key: ObjectKey, context: Context) -> Iterator[CheckResult]:
 
 @check(real_case=_REAL_CASE, sources=_SOURCES)
 def platform_copy_is_current(context: Context) -> CheckResult:
-    """K3s has added and changed nothing in its platform since that was copied."""
+    """Nothing in the K3s platform was added or changed since it was copied."""
     if not context.clusters_run_together:
         return skip("the clusters do not run together", cluster="both")
     if not kube_of(context, "target").can_i(verb="create", kind="CustomResourceDefinition")["allowed"]:
         return skip("only an administrator can repeat the copy", cluster="both")
     if pending := pending_objects(read_fates(context), read_records(context), context):
-        return block(f"since the platform was copied, K3s has got {listed(_names(pending))}", REPEAT, cluster="both")
-    return ok("Talos has the platform as K3s has it", cluster="both")
+        return block(f"since the platform was copied, K3s has gained {listed(_names(pending))}", REPEAT, cluster="both")
+    return ok("Talos has the same platform as K3s", cluster="both")
 
 
 def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:

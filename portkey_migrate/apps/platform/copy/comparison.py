@@ -89,4 +89,4 @@ def _add_task(keys: Sequence[ObjectKey], fates: Fates) -> list[Fix]:
         return [FileEdit("add this task before the apps, and run it", f"- {{ task: {COPY_PLATFORM} }}")]
     secrets = [key for key in fates.assignment.index.of_kind("Secret") if not set(keys).isdisjoint(fates.assignment.companions_of(key))]
     lines = file_lines("- task: copy-later-settings", "  copies:", *(f"  - {key.as_in_plans}" for key in dict.fromkeys((*secrets, *keys))))
-    return [FileEdit("add it to `leave-behind.objects`, or to `copies` of a task, such as this one before the end of K3s:"), *lines]
+    return [FileEdit("add it to `leave-behind.objects`, or to `copies` of a task, such as this one before K3s is decommissioned:"), *lines]

@@ -143,7 +143,7 @@ class CopyAsItRuns(_OfPlatform):
         return {path: None for path in dropped if path not in content and not any(other.startswith(path) for other in content)} | content
 
     def fix_for(self, refusal: SendRefused) -> Fixes:
-        other = f"correct it on K3s, give Talos this object yourself, or add {self.key.as_in_plans} to `leave-behind.objects`"
+        other = f"correct it on K3s, create this object on Talos yourself, or add {self.key.as_in_plans} to `leave-behind.objects`"
         return fix_for_node_port(refusal) or fix_for_cluster_ip(refusal) or other
 
     def verify(self, change: Change, context: Context) -> CheckResult:

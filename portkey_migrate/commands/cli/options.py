@@ -21,9 +21,9 @@ def output(*only: str) -> Callable[[Command], Command]:
 
 def folders(command: Command) -> Command:
     """`-C` and `--state`, after the verb as before it."""
-    help_ = "The folder of the journal. Default: state/ beside phases/."
+    help_ = "The directory that holds the journal. Default: state/ beside phases/."
     command = click.option("--state", metavar="DIR", shell_complete=completion.folders, help=help_, envvar="PORTKEY_MIGRATE_STATE")(command)
-    help_ = "The folder with phases/. Default: the nearest one, from here upwards."
+    help_ = "The directory with phases/. Default: the nearest, from here upwards."
     return click.option("-C", "home", metavar="DIR", shell_complete=completion.folders, help=help_)(command)
 
 
@@ -58,7 +58,7 @@ def confirmations(command: Command) -> Command:
     """How questions are answered without a terminal. `-y` never answers one that needs a typed name."""
     command = click.option("--no-input", is_flag=True, help="Never ask. A question without an answer ends with exit status 2.")(command)
     command = click.option("--confirm", metavar="NAME", default="", help="Answers one question that asks for a typed name.")(command)
-    help_ = "Answers yes/no questions, such as the start of a downtime. Not those for a typed name, or about your own work."
+    help_ = "Answers yes/no questions, such as whether to start a downtime, but not those that ask for a typed name or about your own work."
     return click.option("-y", "--yes", is_flag=True, help=help_)(command)
 
 

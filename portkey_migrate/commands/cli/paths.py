@@ -16,9 +16,9 @@ def home(named: str | None) -> Path:
     for folder in [start] if named else [start, *start.parents]:
         if (folder / "phases").is_dir():
             return folder.absolute()
-    searched = str(start) if named else f"{start} and every folder above it"
+    searched = str(start) if named else f"{start} and every directory above it"
     hint = ("migrate init", Hint("migrate state restore", "after the loss of a computer"))
-    raise NoPlan("no plan was found: there is no folder phases/", why=f"searched {searched}", hint=hint)
+    raise NoPlan("no plan was found: there is no phases/ directory", why=f"searched {searched}", hint=hint)
 
 
 def home_or_here(named: str | None) -> Path:

@@ -103,7 +103,7 @@ def _show_version(ctx: click.Context, _: click.Parameter, asked: bool) -> None: 
     epilog=_EPILOG.format(kinds=", ".join(KIND_NAMES)),
 )
 @click.option(
-    "-C", "home", metavar="DIR", shell_complete=completion.folders, help="The folder with phases/. Default: the nearest one, from here upwards."
+    "-C", "home", metavar="DIR", shell_complete=completion.folders, help="The directory with phases/. Default: the nearest, from here upwards."
 )
 @click.option("-o", "--output", hidden=True, allow_from_autoenv=False)
 @click.option("--state", hidden=True, allow_from_autoenv=False)

@@ -111,7 +111,7 @@ class LostTerminal:
             self._write_to_log()
         printing.LIVE.keep()
         if not self._signals:
-            notice = f"\n{signal.Signals(number).name}: going on until the users of {', '.join(sorted(self._down))} are served.\n"
+            notice = f"\n{signal.Signals(number).name}: continuing until the users of {', '.join(sorted(self._down))} are served.\n"
             with suppress(OSError):
                 os.write(2, notice.encode())  # the signal may have interrupted a write to `sys.stderr`
         self._signals.append(number)

@@ -43,7 +43,7 @@ def parse(typed: Sequence[str], *, everything: bool = False, kind_alone: bool = 
         if near and (names or kind_alone):
             meant = f"{near} {shell_word(names[0])}" if names else near
             raise Usage(f"there is no kind {kind!r}, did you mean {near}?", hint=f"migrate {_verb()} {meant}")
-        why = f"a subject is typed KIND NAME or KIND/NAME; the kinds are {', '.join(KIND_NAMES)}"
+        why = f"a subject is written as KIND NAME or KIND/NAME; the kinds are {', '.join(KIND_NAMES)}"
         if not names:
             raise Usage(f"{text!r} is a name without a kind", why=why, hint=f"migrate {_verb()} app {shell_word(kind)}")
         raise Usage(f"{text!r} is not a subject", why=why, hint=f"migrate {_verb()} --help")

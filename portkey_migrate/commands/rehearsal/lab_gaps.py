@@ -54,7 +54,7 @@ def owning_its_faults() -> Iterator[None]:
     try:
         yield
     except LabEnded as error:
-        error.why = "this is a fault of the lab, and says nothing about your home or your plan"
+        error.why = "this is a fault of the lab, and says nothing about your cluster or your plan"
         error.hint = "migrate preflight"
         raise
 

@@ -113,15 +113,15 @@ def _reason_not_created_here(folder: Path) -> str:
     """Why `make` cannot have created this folder; "" if it can, or if the folder is missing."""
     temporary = Path(tempfile.gettempdir()).resolve()
     if not folder.name.startswith(_PREFIX) or folder.resolve() != temporary / folder.name:
-        return f"it is not {temporary / _PREFIX}…; if TMPDIR was another folder at `migrate lab up`, set it so again"
+        return f"it is not {temporary / _PREFIX}…; if TMPDIR was a different directory when `migrate lab up` ran, set it to that again"
     try:
         status = folder.lstat()
     except FileNotFoundError:
         return ""
     if not _own_record(folder).exists():
-        return "it is not recorded as a lab's folder of this user"
+        return "it is not recorded as one of this user's lab directories"
     if not stat.S_ISDIR(status.st_mode) or status.st_uid != os.geteuid() or stat.S_IMODE(status.st_mode) != stat.S_IRWXU:
-        return "it is not a folder that you alone may read"
+        return "it is not a directory that only you can read"
     sockets = {file.name for file in folder.iterdir() if file.is_socket()} & {_TOOL, _CONTROL}
     files = {file.name for file in folder.iterdir() if stat.S_ISREG(file.lstat().st_mode)} & {*_SETTINGS}
     folders = {file.name for file in folder.iterdir() if stat.S_ISDIR(file.lstat().st_mode)} & {_OPERATOR}

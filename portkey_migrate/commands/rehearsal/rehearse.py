@@ -144,7 +144,7 @@ def _refuse_absent_apps(request: RehearsalRequest, planned: Collection[str], sim
         raise Usage("no app of this plan is simulated", why="; ".join(reasons), hint="migrate preflight")
     if request.subject.startswith("app/") and request.subject.removeprefix("app/") not in simulated:
         what = f"the simulated clusters ({request.world}) do not have {request.subject}"
-        raise Usage(what, why="`migrate init` describes your own for the lab", hint="migrate init")
+        raise Usage(what, why="`migrate init` describes your own clusters for the lab", hint="migrate init")
 
 
 @contextmanager

@@ -110,9 +110,9 @@ def left_out(facts: Mapping[str, Any], apps: Collection[str] = ()) -> dict[str, 
     """The subjects of the plan that this world does not have, each with the reason. `apps`: those of the plan, for a rehearsal of all."""
     absent = [name for name in apps if name not in {*facts["apps"], *facts.get("together", ())}]
     if apps and len(absent) == len(apps) and not is_own_home(facts):
-        why = "`migrate init` says what it cannot simulate of your clusters"
+        why = "`migrate init` says which parts of your clusters it cannot simulate"
         raise Usage(f"the simulated clusters ({facts['name']}) have no app of this plan", why=why, hint="migrate init")
-    why = "the last `migrate init` has seen no app of this name" if is_own_home(facts) else "the simulated clusters have no app of this name"
+    why = "the last `migrate init` found no app of this name" if is_own_home(facts) else "the simulated clusters have no app of this name"
     return {f"app/{name}": why for name in absent} | dict(facts.get("not-simulated") or {})
 
 

@@ -71,6 +71,6 @@ def data_blocks(places: Sequence[DataPlace]) -> list[Block]:
 def _warning(place: DataPlace) -> str:
     goes = "goes" if len(place.cards) == len(place.at_the_end) else "can go"
     return (
-        f"The data of {place.app} {goes} from a disk of {place.machine} to the card of {listed(place.cards)}, which is slower and wears out. "
+        f"The data of {place.app} {goes} from a disk of {place.machine} to the SD card of {listed(place.cards)}, which is slower and wears out. "
         "See docs/reference/volumes.md#changing-the-machine."
     )

@@ -58,7 +58,7 @@ class Doctor(NamedTuple):
             for n, line in enumerate(one.result.fixes):
                 out += fixes.blocks(line, "fix " if n == 0 else "    ", f"{one.topic}: " if n == 0 else "")
         if self.problems:
-            return [*out, Line(count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "looks again", "then:")]
+            return [*out, Line(count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "checks again", "then:")]
         warnings = sum(one.result.verdict == "warn" for one in self.findings)
         summary = Line(f"{count(warnings, 'warning')}, no problem", prefix="! ") if warnings else Line("everything works", prefix="✔ ")
         if self.is_finished:
@@ -137,7 +137,7 @@ class Findings:
         blocks = [block for part in parts if part for block in (Line(), *part)][1:]
         if self._open and not self.refused:
             return [*blocks, Line(), Command(f"{COMMAND} -y", "repairs without a question")]
-        return [*blocks, Line(), Command(COMMAND, "looks again", "then:")] if self.refused or self.settings or self.not_applied else blocks
+        return [*blocks, Line(), Command(COMMAND, "checks again", "then:")] if self.refused or self.settings or self.not_applied else blocks
 
     def _result(self) -> list[Block]:
         if self.refused:
@@ -154,7 +154,7 @@ class Findings:
             return []
         what = (
             f"Still in effect: {count(len(self.settings), 'setting')} that your last deployment did not have. Delete only those that you have "
-            "removed yourself. The app can need one that was set by hand or generated, such as a password. Deleting a setting of a workload "
+            "removed yourself. The app may need one that was set by hand or generated, such as a password. Deleting a setting of a workload "
             "can restart its Pods. If your manifest has one of them, apply it again."
         )
         blocks: list[Block] = [Line(what, prefix="! ")]
@@ -167,7 +167,7 @@ class Findings:
     def _not_applied(self) -> list[Block]:
         if not self.not_applied:
             return []
-        what = f"Nothing has applied {count(len(self.not_applied), 'object')} since the move, so the repair cannot tell what the manifests have:"
+        what = f"Nothing has applied {count(len(self.not_applied), 'object')} since the move, so the repair cannot tell what the manifests contain:"
         how = (
             "Apply their manifests once, and repeat the repair. A server-side apply needs --force-conflicts this one time. An object "
             "for which you have no manifest needs nothing."

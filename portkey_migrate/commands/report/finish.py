@@ -72,9 +72,9 @@ class Ending(NamedTuple):
             out += [Line("This stays:", strong=True), *_grouped(self.stays), Line()]
         else:
             out.append(Line(f"It {'has removed' if is_over else 'removes'} the helpers of `migrate`. Your apps keep their data on Talos."))
-            out.append(Line("All that is removed, and all that stays: migrate finish --dry-run -o wide"))
+            out.append(Line("To list what is removed and what stays: migrate finish --dry-run -o wide"))
         if self.address:
-            out.append(Line(f"Talos {'has taken' if is_over else 'takes'} over {self.address}, the address of K3s' API. Its own address stays."))
+            out.append(Line(f"Talos {'has taken' if is_over else 'takes'} over {self.address}, the VIP of the K3s API. It keeps its own IP too."))
         for warning in self.warnings:
             out += with_commands(Line(f"Warning: {warning}."))
         return out

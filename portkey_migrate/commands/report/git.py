@@ -66,17 +66,17 @@ class GitPage(NamedTuple):
             Line("Besides Git, a rebuild of Talos needs:"),
             Line("its machine configurations, and the backups of your data", prefix="- "),
             *(Line(f"{what}: {listed(names, len(names) if wide else _SHOWN)}", prefix="- ") for what, names in needs.items()),
-            Line(f"The commands that save and rebuild: {self.local(self.readme)}"),
+            Line(f"The commands to save these and to rebuild: {self.local(self.readme)}"),
         ]
 
     def _commit(self) -> list[Block]:
         if self.readme.rpartition("/")[0] == self.folder:  # nothing was written for GitOps
-            return [Line(f"Keep this folder in your repository, as {self.folder}. No cluster deploys it.")]
+            return [Line(f"Keep this directory in your repository, as {self.folder}. No cluster deploys it.")]
         if not self.has_root:
-            return [Line("No Application of K3s names a Git repository, so Talos gets no root. After git-takes-over, apply changes with kubectl.")]
+            return [Line("No Application on K3s names a Git repository, so Talos gets no root. After git-takes-over, apply changes with kubectl.")]
         return [
-            Line("Copy the folder into your repository, review it, commit and push. That replaces your edits there, also in kustomization.yaml."),
-            Line("From the task git-takes-over on, Talos takes its Kustomizations or Applications only from this folder, and not from those of K3s."),
+            Line("Copy the directory into your repository, review, commit and push. That replaces your edits there, even in kustomization.yaml."),
+            Line("From the task git-takes-over on, Talos takes its Kustomizations or Applications only from this directory, not from those of K3s."),
             Command(f"cp -R {shell_word(os.path.relpath(self.directory) + '/.')} REPOSITORY"),
             *(Command(f"rm -f REPOSITORY/{shell_word(path)}", label="and: ") for path in self.removed if path not in self.never_copied),
         ]

@@ -72,7 +72,7 @@ class InitPage(NamedTuple):
     def _written(self) -> list[Block]:
         result = self.result
         folders = {path.partition("/")[0]: None for path in result.written}
-        written = f"wrote {count(len(result.written), 'file')} to {listed([f'{one}/' for one in folders])}. Read and change them."
+        written = f"wrote {count(len(result.written), 'file')} to {listed([f'{one}/' for one in folders])}. Review and edit them."
         out: list[Block] = [Line(written, prefix="✔ ")]
         out += [Line(sentence, prefix="· ") for sentence in soaks.sentences(result.seconds, "This plan")]
         if result.kept:
@@ -89,7 +89,8 @@ class InitPage(NamedTuple):
     def _other_strategy(self) -> list[Block]:
         if not self.result.needs_other_strategy:
             return []
-        return [Line(), Line("To plan one evening:"), Command("migrate init --replan --strategy all-at-once", label="  "), Line("To keep this plan:")]
+        replan = Command("migrate init --replan --strategy all-at-once", label="  ")
+        return [Line(), Line("To plan an all-at-once migration:"), replan, Line("To keep this plan:")]
 
     def _next(self) -> Command:
         if self.result.obstacles:
@@ -125,13 +126,13 @@ def access_blocks(unread: Mapping[str, Any] | None) -> list[Block]:
         return []
     out: list[Block] = [Line(f"{listed(unread['machines'])} could not be read: {unread['reason']}", prefix="! ")]
     if unread["command"]:
-        out += [Line("This has to work without a question:"), Command(unread["command"], label="  ")]
+        out += [Line("This has to work without a prompt:"), Command(unread["command"], label="  ")]
     if unread["advice"]:
         out.append(Line(f"To give access, {unread['advice']}."))
     if unread["settings"]:
         example = 'hosts: {ssh: [ssh, "USER@{address}"], sudo: true}'
-        out += [Line(f"For another user than root, add to {unread['settings']}:"), Verbatim((example,), "yaml")]
-    return [*out, Line("Then `migrate init --replan` answers what the machines know."), Line()]
+        out += [Line(f"For a user other than root, add to {unread['settings']}:"), Verbatim((example,), "yaml")]
+    return [*out, Line("Then `migrate init --replan` fills in the values that it can read from the nodes."), Line()]
 
 
 # ---- `--replan` ----
@@ -160,7 +161,7 @@ class ReplanPage(NamedTuple):
         out += obstacles.all_blocks(result.obstacles)
         if result.is_dry_run and result.changes:
             return [*out, Line("Nothing was written. To make these changes, leave out --dry-run.")]
-        done = f"made {count(len(result.changes), 'change')}. The files before them are in {result.previous}"
+        done = f"made {count(len(result.changes), 'change')}. The previous files are in {result.previous}"
         out.append(Line(done if result.changes else "the plan needs no change", prefix="✔ "))
         next_one = obstacles.AFTERWARDS if any(obstacle.fixes for obstacle in result.obstacles) else next_command(result.undecided)
         return [*out, *upload_blocks(result.upload), *access_blocks(result.unread), next_one]
@@ -168,7 +169,7 @@ class ReplanPage(NamedTuple):
     def _limits(self) -> list[str]:
         if self.result.is_under_way:
             return ["the migration is under way, so only new apps and the order of the rest can change"]
-        return [] if self.result.knows_edits else ["state/ has no record of what `init` wrote, so each value counts as yours"]
+        return [] if self.result.knows_edits else ["state/ has no record of what `init` wrote, so each value is treated as your edit"]
 
 
 def _line(change: Mapping[str, str]) -> Line:

@@ -70,7 +70,7 @@ class InventoryPage(NamedTuple):
                 stays = found.get("role") == "claim" and not apps  # a way says how a volume moves
                 note = [", ".join(() if stays else known), found.get("product"), f"for {', '.join(apps)}" if assignment == "shared" else ""]
                 note.append(_fate(found) if wide or assignment == "platform" else "")
-                kind = "Claim" if found["kind"] == "PersistentVolumeClaim" and apps else found["kind"]
+                kind = "PVC" if found["kind"] == "PersistentVolumeClaim" and apps else found["kind"]
                 row = (kind, f"{found['namespace']}/{found['name']}".lstrip("/"), "; ".join(filter(None, note)))
                 rows[assignment, apps[0] if assignment == "app" else ""].append(row)
         for volume in self.content["volumes"]:
@@ -95,7 +95,7 @@ class InventoryPage(NamedTuple):
             yield Line(f"Blocked: {', '.join(blocked)}.", prefix="✖ ")
         if open_ := Counter(found["role"] for found in objects if found["assignment"] == "unassigned" and "role" in found):
             what = ", ".join(count(open_[role], role) for role in _ROLES if open_[role])
-            yield Line(f"Unassigned: {what}. K3s cannot end until the plan names each in `select` of an app or in `leave-behind`.", prefix="! ")
+            yield Line(f"Unassigned: {what}. To decommission K3s, first name each in an app's `select` or in `leave-behind`.", prefix="! ")
         if undecided := self.content["undecided"]:
             yield Command("migrate preflight", f"lists {count(len(undecided), 'value')} for you to decide")
         else:

@@ -186,7 +186,7 @@ class PlanPreview(NamedTuple):
         return [*out, Line(), activities(view, self._switchover()), Line(), *problems, *self._summary(), details]
 
     def _switchover(self) -> Rule:
-        meaning = "the app runs on the other machine" if self.view.method == RELOCATE else "from here new writes go to Talos"
+        meaning = "the app runs on the other node" if self.view.method == RELOCATE else "from here new writes go to Talos"
         return Rule(f"---- switchover: {meaning}. To roll back: migrate rollback {arguments(self.view.subject)}")
 
     def _rows(self) -> list[tuple[str, ...] | Rule]:
@@ -213,7 +213,7 @@ class PlanPreview(NamedTuple):
         return [
             Line((", ".join(counts) or "Nothing to change") + f".{down}"),
             *(Line(f"{label}: {view.words[key]}") for key, label in _WORDS.items() if view.words.get(key)),
-            Command(f"migrate advance {typed}", "goes on until it is safe to wait"),
+            Command(f"migrate advance {typed}", "continues until it is safe to wait"),
             Command(f"migrate preflight {typed}", "runs the checks, changes nothing", "or:  "),
         ]
 

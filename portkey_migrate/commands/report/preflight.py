@@ -305,7 +305,7 @@ def _urgency(record: Any) -> tuple[int, bool, bool]:
 
 def _details(row: _Row, *, wide: bool) -> str:
     record, *same = row.records
-    message = ("blocks at its turn: " if record.data.get("blocks_later") else "") + str(record.result.message)
+    message = ("blocks when its turn comes: " if record.data.get("blocks_later") else "") + str(record.result.message)
     if wide:
         return message + (f" (passes for {len(same)} more)" if same else _values(record.result))
     if row.detail is Detail.BRIEF:
@@ -327,7 +327,7 @@ def _same_passed_checks_together(records: Sequence[Any]) -> list[list[Any]]:
 
 
 def _reason(line: Acceptance) -> str:
-    return line.reason or ("`accept-waiting` applies when this machine is drained" if line.is_prefix else "")
+    return line.reason or ("`accept-waiting` applies when this node is drained" if line.is_prefix else "")
 
 
 def _measures(record: Any) -> bool:

@@ -43,9 +43,9 @@ class Rehearsal(NamedTuple):
         result = self.result
         verdict = str(result.get("verdict"))
         if verdict == SKIPPED:
-            headline = Line("Nothing was rehearsed, because the lab can simulate none of your apps. That is no obstacle to a move.", prefix="· ")
+            headline = Line("Nothing was rehearsed, because the lab can simulate none of your apps. That does not prevent a move.", prefix="· ")
             return [headline, *self._left_out(), *(self._comparison() or [Command("migrate preflight", "runs the checks on your cluster")])]
-        place = "a simulation of your home" if "simplified" in result else result.get("world")
+        place = "a simulation of your cluster" if "simplified" in result else result.get("world")
         out: list[Block] = [
             Line(self._first_line()),
             Line(
@@ -77,7 +77,7 @@ class Rehearsal(NamedTuple):
         if "simplified" in result:
             out += [
                 Line(),
-                Line("The simulation shows your home as `migrate init` saw it, but simpler:"),
+                Line("The simulation shows your cluster as `migrate init` saw it, with these simplifications:"),
                 *(Line(one, prefix="  ") for one in result["simplified"]),
             ]
         out += self._left_out()
@@ -107,9 +107,9 @@ class Rehearsal(NamedTuple):
             return []
         return [
             Line(),
-            Line("The lab's copy of your home is simpler, and can be outdated. So your cluster need not have what was refused or has failed here."),
+            Line("The lab's copy of your cluster is simplified and may be outdated, so your real cluster may not have the problem found here."),
             Command("migrate preflight", "runs the checks on your cluster"),
-            Command("migrate init", "renews the copy; keeps your plan", "  or:"),
+            Command("migrate init", "refreshes the copy; keeps your plan", "  or:"),
         ]
 
 

@@ -15,7 +15,7 @@ from portkey_migrate.journal import file, seal, state_files
 from portkey_migrate.journal.stored_texts import lacks_checks, leads_to_planned
 
 _OUTDATED = (
-    "Warning: an earlier release has written {name}. Its commands neither wait for Pods to end nor stop at a wrong checksum. "
+    "Warning: an earlier release wrote {name}. Its commands neither wait for Pods to end nor stop at a wrong checksum. "
     "The next `advance` or `rollback` writes it again."
 )
 

@@ -37,5 +37,5 @@ class TalosFilesPage(NamedTuple):
             Line(f"{os.path.relpath(self.directory)} has {count(len(self.files), 'file')}: {changes or 'none was changed'}", prefix="✔ "),
             *(Line(f"{note}.", prefix="! ") for note in self.notes),
             Line(),
-            Line(f"How to add and upgrade machines: {self.readme}"),
+            Line(f"How to add and upgrade nodes: {self.readme}"),
         ]

@@ -61,7 +61,7 @@ _REMEDIES = {
         "Correct each of these values in `overrides` of {task}. To ignore them, as the charts of K3s do, add --skip-schema-validation to its `run`"
     ),
     "only supports Traefik Proxy up to": "To keep the image, add `versionOverride` with that version to `overrides` of {task}",
-    _NO_DEFINITION: "See why the Pod that defines this kind does not start, or add its CustomResourceDefinition to `copies` of an earlier task",
+    _NO_DEFINITION: "See why the Pod that defines this kind does not start, or add its CRD to `copies` of an earlier task",
 }
 #: Commands that describe what has to exist, so that a second run changes nothing else.
 _REPEATABLE = (("kubectl", "apply"), ("helm", "upgrade"))
@@ -208,7 +208,7 @@ class Commands(System):
             of_k3s = read_values(self._k3s, installation.origin).values if installation.origin is not None else None
         except (Blocked, NotServed, Unreachable) as error:
             is_silent = isinstance(error, Unreachable) and not error.status
-            raise CommandFailed(1, f"helm was not started, because it needs the values of K3s: {error.what}", connection_failed=is_silent) from None
+            raise CommandFailed(1, f"helm was not started, because it needs the values from K3s: {error.what}", connection_failed=is_silent) from None
         try:
             found = decrypted(installation, of_k3s or {}, self._path, self.ports.run)
         except Blocked as error:
@@ -225,10 +225,10 @@ class Commands(System):
     def _refuse_addresses(self, run: _Run, installation: helm.Installation, values: Mapping[str, Any]) -> None:
         if requests := [path for path in helm.address_requests(values) if path not in installation.overrides]:
             fix = f"Add `{requests[0]}: null` to `overrides` of the task, then run: migrate rollback task {run.task}"
-            raise CommandFailed(1, f"helm was not started, because Talos would ask for an address of K3s. {fix}", connection_failed=False)
+            raise CommandFailed(1, f"helm was not started, because Talos would request an IP address that K3s uses. {fix}", connection_failed=False)
         for path, name in helm.load_balancer_classes(values).items():
             if is_class_of_a_vpn(name) and installation.overrides.get(path, name) is None:  # as earlier releases have written it
-                what = f"without the class {name}, Talos would offer a private Service to your network"
+                what = f"without the load balancer class {name}, Talos would expose a private Service to your network"
                 fix = f"Delete `{path}: null` from `overrides` of {installation.release}, then run: migrate rollback task {run.task}"
                 raise CommandFailed(1, f"helm was not started, because {what}. {fix}", connection_failed=False)
 
@@ -307,7 +307,7 @@ class Commands(System):
         elif ran.code:
             problem = f"{program} has failed with exit status {ran.code}"
         elif not hosts and any(word.endswith("ansible-playbook") for word in words):
-            problem = f"{program} matched no machine"
+            problem = f"{program} matched no host"
         if problem:
             lines = list(last) or [self._masked(line, hidden) for line in ran.stderr.splitlines()[-_LAST_LINES:]]
             if path is not None:
@@ -320,7 +320,7 @@ class Commands(System):
 
     def _raise_if_stopped(self, code: int, task: str) -> None:
         if code and self.stopping():
-            safe = "Nobody knows how far its command came. The next command checks whether the task is done."
+            safe = "It is not known how far its command got. The next command checks whether the task is done."
             raise Interrupted(f"run:{task} was interrupted", safe=safe)
 
     def _attended(self, output: Callable[[str], None], lock: int | None = None) -> Attended:
@@ -371,7 +371,7 @@ class Commands(System):
             if fd is None:
                 pids = _users_of(path)
                 what = f"a command of {task} is still running: process {', '.join(pids) or 'unknown'}"
-                raise Blocked(what, why="an earlier `migrate` has started it. Wait until it has ended, or end it")
+                raise Blocked(what, why="an earlier `migrate` started it. Wait until it exits, or stop it")
             yield fd
 
     @contextmanager

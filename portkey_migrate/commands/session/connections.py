@@ -235,7 +235,7 @@ class Connections:
             self._refuse_target()
         if not kubeconfig.is_file():
             why = f"{self.settings.path} names none, and {kubeconfig} does not exist"
-            raise NoKubeconfig("no context is set for the target", why=why, hint="migrate preflight --target-context NAME")
+            raise NoKubeconfig("no context is set for Talos", why=why, hint="migrate preflight --target-context NAME")
         return created_context(kubeconfig)
 
     def _kube(self, side: str, context: KubeContext) -> Kube:
@@ -301,26 +301,26 @@ class Connections:
         except Unreachable as error:
             error.cluster = side
             if side == "source" and (server := self.last_server()):
-                error.why = ". ".join(filter(None, (f"K3s has ended with {server}, its last server", error.why)))
+                error.why = ". ".join(filter(None, (f"K3s was decommissioned with its last server, {server}", error.why)))
                 error.hint = Hint(f"migrate rollback node {server}", "starts K3s again, unless its disk is erased")
             raise
         if pin is not None and identity != (pin.uid, pin.ca_sha256):
-            raise WrongCluster(f"the {side} is not the pinned cluster", why=f"pinned is {pin.context}, {pin.server}", hint="migrate pin")
+            raise WrongCluster(f"the {side} is not the pinned cluster", why=f"pinned: {pin.context}, {pin.server}", hint="migrate pin")
         self._identity[side] = identity
         self._systems[side] = kube
         return kube
 
     def _refuse_target(self) -> NoReturn:
         if task := talos_steps.task_of(self.plan):
-            raise NoTarget("the target does not exist yet", why=f"task {task} creates it", hint="migrate advance")
+            raise NoTarget("Talos does not exist yet", why=f"task {task} creates it", hint="migrate advance")
         if TALOS_RUNS in self.plan.tasks:
             hints = [
-                Hint("migrate init --replan", "after a second machine has joined K3s"),
-                Hint("migrate init --replan --strategy all-at-once", "converts the only one in an evening"),
+                Hint("migrate init --replan", "after a second node has joined K3s"),
+                Hint("migrate init --replan --strategy all-at-once", "converts the only node in an all-at-once migration"),
                 Hint("migrate init --replan --target-context NAME", "if Talos runs already"),
             ]
-            raise NoTarget("the target does not exist yet", why="K3s has only one machine, and this plan needs a second one", hint=hints)
-        raise NoTarget("no context is set for the target", why="name it when Talos runs", hint="migrate preflight --target-context NAME")
+            raise NoTarget("Talos does not exist yet", why="K3s has only one node, and this plan needs a second one", hint=hints)
+        raise NoTarget("no context is set for Talos", why="specify it once Talos is running", hint="migrate preflight --target-context NAME")
 
 
 def environment(options: Options, plan: Plan) -> Connections:

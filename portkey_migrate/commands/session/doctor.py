@@ -225,13 +225,13 @@ class Examination:
     def _talosctl(self) -> list[Finding]:
         """The checks that a conversion runs as well."""
         if not self.plan.nodes and not any(app.keeps_disks for app in self.plan.apps.values()):
-            return [Finding("talosctl", skip("the plan installs no machine"))]
+            return [Finding("talosctl", skip("the plan installs no Talos node"))]
         ports, talos = self.connections.ports, cast("Talos", self.connections.system("talos"))
         context = context_without_journal("doctor", ports, {"talos": talos}, self.plan)
         secrets = (
             registry.check_by_id("talos-secrets-are-backed-up").run(context)
             if talos.secrets()["exists"]
-            else skip("the new cluster has no secrets yet" if self.plan.nodes else "the plan installs no machine")
+            else skip("the new cluster has no secrets yet" if self.plan.nodes else "the plan installs no Talos node")
         )
         return [
             Finding("talosctl", registry.check_by_id("talosctl-has-the-machines-version").run(context)),
@@ -243,7 +243,7 @@ class Examination:
         if not self.has_k3s or not (self.plan.k3s_machines or any(app.keeps_disks for app in self.plan.apps.values())):
             return {}
         if not self._nodes:
-            return {"machines of K3s": lambda: [Finding("machines of K3s", unknown("their addresses are not known, because K3s does not answer"))]}
+            return {"machines of K3s": lambda: [Finding("machines of K3s", unknown("their IP addresses are not known, because K3s does not answer"))]}
 
         def job(node: Mapping[str, Any]) -> Callable[[], list[Finding]]:
             name, role = ObjectMeta(node).name, "server" if {CONTROL_PLANE, ETCD} & set(ObjectMeta(node).labels) else "agent"
@@ -268,10 +268,10 @@ class Examination:
         without = [channel for channel in self.plan.notify if channel not in known]
         if without:
             line = ", ".join(f'{channel}: "env:NAME"' for channel in without)
-            return warn(f"the settings have no address for {', '.join(without)}", self._fix([Hint(self._edit)], f"notify: {{{line}}}"))
+            return warn(f"the settings have no URL for {', '.join(without)}", self._fix([Hint(self._edit)], f"notify: {{{line}}}"))
         if not notifications.is_installed():
             return warn("they need portkey-migrate[notify]", Fix(to_copy=command_for_extras()))
-        return ok(f"the settings have an address for {', '.join(self.plan.notify)}")
+        return ok(f"the settings have a URL for {', '.join(self.plan.notify)}")
 
     # ---- programs ----
 
@@ -336,10 +336,10 @@ def same_clock(now: datetime, date: str) -> CheckResult:
     try:
         ahead = (now - parsedate_to_datetime(date)).total_seconds()
     except (ValueError, TypeError):
-        return unknown("the server did not say its time", Fix(to_copy="date -u"))
+        return unknown("the server did not report its time", Fix(to_copy="date -u"))
     if abs(ahead) > _CLOCK_LIMIT:
         set_the_time = "sudo systemsetup -setusingnetworktime on" if platform.system() == "Darwin" else "sudo timedatectl set-ntp true"
-        return block(f"this machine is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", Fix(to_copy=set_the_time))
+        return block(f"this computer is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", Fix(to_copy=set_the_time))
     return ok(f"the same as here (limit {_CLOCK_LIMIT:.0f} s)")
 
 
@@ -354,7 +354,7 @@ def kubectl_fits(kubectl: str, servers: Mapping[str, str]) -> CheckResult:
     if not own:
         return block(_without_version("kubectl", kubectl), fix)
     if not fitting:
-        advice = Fix("upgrade K3s first, or take the version between them. `migrate` uses only basic commands of it", fix.to_copy)
+        advice = Fix("upgrade K3s first, or use the kubectl version between them. `migrate` uses only basic kubectl commands", fix.to_copy)
         return warn(f"no version of kubectl is supported with {needed}", advice if own[1] != middle else "")
     if own[1] not in fitting:
         return warn(f"it is {kubectl}, more than one minor version away from {needed}", fix)
@@ -372,7 +372,7 @@ def helm_fits(helm: str, least: Version) -> CheckResult:
 
 
 def _without_version(program: str, output: str) -> str:
-    return ": ".join([f"{program} is not installed, or does not tell its version", *output.splitlines()[:1]])
+    return ": ".join([f"{program} is not installed, or does not report its version", *output.splitlines()[:1]])
 
 
 def folder_fits(folder: Path, space: int, *, private: bool) -> CheckResult:

@@ -36,7 +36,7 @@ def decrypted(installation: helm.Installation, of_k3s: Mapping[str, Any], path_o
     plain = []
     for file, layer in zip(files[first:], layers[first:], strict=True):
         if not (VALUES_OF_K3S.fullmatch(file) or path_of(file).is_file()):
-            raise Blocked(f"{path_of(file)} is no file")
+            raise Blocked(f"{path_of(file)} is not a file")
         plain.append(_decrypt(path_of(file), run) if is_encrypted(layer) else layer)
     return Decrypted(installation.with_files([*files[:first], "-"]).words, reduce(helm.merged, plain, dict[str, Any]()))
 
@@ -46,7 +46,7 @@ def _decrypt(file: Path, run: RunCommand) -> Mapping[str, Any]:
     if not ran.code:
         return dict(json.loads(ran.stdout))
     problem = "`sops` is not installed" if ran.code == NOT_FOUND else f"sops says: {_words(ran.stderr.splitlines())}"
-    remedy = "Give this computer sops and your key. Or take that file out of `run`, and `download-charts` names what differs without it"
+    remedy = "Install sops and your key on this computer. Or remove that file from `run`, and `download-charts` lists what differs without it"
     raise Blocked(f"{file} is encrypted with SOPS, and {problem}. {remedy}")
 
 

@@ -17,7 +17,7 @@ class Gone:
 
     def __getattr__(self, name: str) -> Callable[..., NoReturn]:
         def call(*_args: Any, **_values: Any) -> NoReturn:
-            raise Unreachable("K3s has ended, so it cannot be asked", hint="migrate status")
+            raise Unreachable("K3s is decommissioned, so it cannot be queried", hint="migrate status")
 
         return call
 

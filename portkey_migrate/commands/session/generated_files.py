@@ -20,7 +20,7 @@ class Written(NamedTuple):
     outdated: list[str]  # edited files that have a proposal beside them
 
     def notes(self, folder: str) -> list[str]:
-        return [f"{folder}/{path} has your edits, and stays. Merge {path}{PROPOSAL} into it, with the first line" for path in self.outdated]
+        return [f"{folder}/{path} has your edits, so it was kept. Merge {path}{PROPOSAL} into it, including the first line" for path in self.outdated]
 
 
 def write_unless_edited(folder: Path, texts: Mapping[str, str]) -> Written:

@@ -42,7 +42,7 @@ def write(folder: TalosFolder, home: Path) -> GitPage:
             file.relative_to(top).as_posix(): file.read_text(encoding="utf-8-sig", errors="replace") for file in top.rglob("*.yaml") if is_ours(file)
         }
         if foreign := next((path for path in texts if path not in before and ((top / path).exists() or (top / path).is_symlink())), None):
-            raise Usage(f"`migrate` has not written {FOR_GIT}/{foreign}", why="no file was changed. Move that one away", hint="migrate git")
+            raise Usage(f"`migrate` has not written {FOR_GIT}/{foreign}", why="no file was changed. Move that file elsewhere", hint="migrate git")
         changed, removed = [path for path, text in texts.items() if before.get(path) != text], sorted(before.keys() - texts.keys())
         for path in changed:
             (top / path).parent.mkdir(parents=True, exist_ok=True)
@@ -83,4 +83,4 @@ def compared_with_checkout(page: GitPage, checkout: str) -> GitPage:
 
 
 def _not_written(error: OSError, folder: Path) -> Usage:
-    return Usage(f"{error.filename or folder} cannot be written: {error.strerror}", why="the folder is incomplete", hint="migrate git")
+    return Usage(f"{error.filename or folder} cannot be written: {error.strerror}", why="the directory is incomplete", hint="migrate git")

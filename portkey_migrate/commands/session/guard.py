@@ -42,9 +42,9 @@ _PLATFORM = "platform"  # in the place of a subject
 _RELOCATED_APP = "destination.app"  # in the inventory of a relocation
 #: The key and the title of a finding about an app's answers.
 _FINDINGS = {
-    Severity.CHANGED: ("changed", "{} answers otherwise than before its move"),
-    Severity.CERTIFICATE: ("certificate", "{} has no valid certificate since its move"),
-    Severity.DOWN: (DOWN, "{} does not work since its move"),
+    Severity.CHANGED: ("changed", "{} answers differently than before its move"),
+    Severity.CERTIFICATE: ("certificate", "{} has no valid certificate after its move"),
+    Severity.DOWN: (DOWN, "{} does not work after its move"),
     Severity.EXPOSED: ("exposed", "{} admits clients that it kept out before its move"),
 }
 
@@ -213,7 +213,7 @@ class Guard:
         found = compare(Record(subjects.journal, subject.id), context) if inventory.adoption is None else []
         self._changes[subject.id] = answer(found, context)
         if left := "; ".join(change.text for change in found if change.remedy):
-            title, text, ends_rollback = f"{name} has changes that a rollback cannot carry", f"{left}.", ""
+            title, text, ends_rollback = f"{name} has changes that a rollback cannot carry back", f"{left}.", ""
             if any(change.is_image for change in found) and subjects.method(subject).guarantee.data != "none":
                 title, ends_rollback = f"{name} has a new image on Talos", subject.id
                 text += " A rollback to K3s can lose data from now on, because the old version may not be able to read what the new one writes."
@@ -265,7 +265,7 @@ def _names(subject: Subject, context: Context, patience: float) -> Iterator[Find
     if result.verdict == "not-yet" and left > 0:
         result = repeat_until_final(context, partial(dns_since_the_move, context), left)
     if not result.passes:
-        title = f"Names no longer resolve since the move of {subject.name}"
+        title = f"DNS names no longer resolve since the move of {subject.name}"
         yield Finding(f"{subject.id}:dns", messages.problem(subject.id, title, f"{result.message}.{_without_pods(context)}"), is_wrong=True)
 
 

@@ -115,7 +115,7 @@ def init(
     has_plan = plan_folder.has_plan(folder)
     if has_plan and (request.retired or request.overlays):
         command = [*request.command(options), *(f"--retire={name}" for name in request.retired), "--replan"]
-        raise Usage("--retire and --board change the plan that this folder has", why="that needs --replan", hint=shell_line(command))
+        raise Usage("--retire and --board change the existing plan in this directory", why="that needs --replan", hint=shell_line(command))
     connections = connect(request, folder, options)
     home = read_home(request, connections, state, other_migration)
     if has_plan:
@@ -144,7 +144,7 @@ def init(
 def write_example(folder: Path, *, all_at_once: bool = False) -> Result:
     """Writes the shipped plan."""
     if any((folder / "phases").glob("*")):
-        raise Usage(f"{folder} already has a plan", why="--example writes into an empty folder", hint="migrate lint")
+        raise Usage(f"{folder} already has a plan", why="--example writes into an empty directory", hint="migrate lint")
     written, kept = plan_folder.write_new(folder, example.texts(all_at_once=all_at_once))
     return Result("This is an example plan, for clusters that you do not have", (), written, kept, is_example=True)
 
@@ -172,7 +172,7 @@ def read_home(request: Request, connections: Connections, state: Path, other_mig
         context = connections.context("source").name
         raise WrongCluster(
             f"the cluster of context {context} is not K3s",
-            why=f"its version is {version or 'unknown'}. Name the context of K3s: migrate init --source-context NAME",
+            why=f"its version is {version or 'unknown'}. Specify the K3s context: migrate init --source-context NAME",
             hint="kubectl config get-contexts",
         )
     _notice_other_migration(connections, state, other_migration)
@@ -193,7 +193,7 @@ def with_machines(
 
 
 def sentence_about(home: Home) -> str:
-    return f"K3s {_version(home)} on {count(len(home.machines), 'machine')}, with {count(len(home.apps), 'app')}"
+    return f"K3s {_version(home)} on {count(len(home.machines), 'node')}, with {count(len(home.apps), 'app')}"
 
 
 def _version(home: Home) -> str:
@@ -258,7 +258,7 @@ def _checkout(given: str, connections: Connections) -> str:
     if not given:
         return settings.repo
     if not path.is_dir():
-        raise Usage(f"the checkout {path} is no folder", why="nothing was written", hint="migrate init --repo PATH")
+        raise Usage(f"the checkout {path} is not a directory", why="nothing was written", hint="migrate init --repo PATH")
     if settings.repo and Path(settings.repo).resolve() != path:
         raise Usage(f"your settings name another checkout, {settings.repo}", why=f"change `repo` in {settings.path}", hint="migrate init")
     return str(path)
@@ -292,11 +292,11 @@ def _warnings(home: Home) -> list[str]:
 
 def _limits_of_the_strategy(home: Home) -> Iterator[str]:
     replicating = replicating_apps(home.assignment)
-    evening = "`migrate init --strategy all-at-once` converts your only one in an evening."
+    evening = "`migrate init --strategy all-at-once` converts your only node instead."
     if replicating:
-        evening = f"{listed(replicating)} cannot move in one evening, because CloudNativePG needs K3s and Talos at the same time."
+        evening = f"{listed(replicating)} cannot move in an all-at-once migration, because CloudNativePG needs K3s and Talos at the same time."
     if _lacks_a_machine(home):
-        yield f"This plan needs a second machine for Talos. Join an empty VM or PC to K3s, and run `migrate init --replan`. {evening}"
+        yield f"This plan needs a second node for Talos. Join an empty VM or PC to K3s, and run `migrate init --replan`. {evening}"
     elif replicating and home.all_at_once:
         yield f"{evening} Write a rolling plan, or move the databases yourself."
 
@@ -349,7 +349,7 @@ def _decisions(folder: Path, state: Path, texts: Mapping[str, str]) -> list[str]
     except PlanInvalid as error:
         kept = plan_folder.keep_unusable(state, texts)
         why = next(fault for fault in (*error.faults, error.why) if fault not in error.undecided)
-        safe = f"No plan was written. Please report this fault. To go on, correct that line in {kept}, and copy its directories to {folder}."
+        safe = f"No plan was written. Please report this fault. To continue, correct that line in {kept}, and copy its directories to {folder}."
         raise PlanInvalid("`migrate` cannot write a valid plan for this cluster", why=why, safe=safe, hint="migrate lint") from None
 
 
@@ -396,13 +396,13 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     entries = [line for app in home.apps if app.name not in in_plan for line in app_entry(home, app)]
     differences = list(changes({"apps": before, "machines": machines}, now))
     if wants_evening:
-        differences.append("you have asked for the strategy all-at-once, but the plan moves the apps one by one")
+        differences.append("you asked for an all-at-once migration, but the plan is for a rolling migration")
     if home.zone_of_k3s and not value_at(migration, "source.timezone") and _uses_local_time(home):
         differences.append(f"the plan lacks the time zone of K3s. Add below `source:` in phases/migration.yaml: `timezone: {home.zone_of_k3s}`")
     if home.target is not None and f"task: {TALOS_RUNS}" in "".join(
         file.read_text(encoding="utf-8") for file in (folder / "phases").glob("[!.]*.y*ml")
     ):
-        differences.append("Talos runs now. `migrate init --replan` plans with what it has")
+        differences.append("Talos is running now. `migrate init --replan` updates the plan with what is on Talos")
     undecided, faults = _faults(folder)
     return Result(
         read_, _warnings(home), undecided=undecided, faults=faults, changes=differences, entries=entries, not_simulated=not_simulated,

@@ -73,7 +73,7 @@ def refuse_to_forget(home: Home, were_read: Collection[str], command: Sequence[s
         raise Unreachable(
             f"{listed(silent)} cannot be read, so the plan would lose what `init` has read there before",
             why=". To give access, ".join(filter(None, (first.unread.rstrip("."), remedy.text))),
-            hint=[*([Hint(remedy.to_copy, "has to work without a question")] if remedy.to_copy else []), shell_line(command)],
+            hint=[*([Hint(remedy.to_copy, "has to work without a prompt")] if remedy.to_copy else []), shell_line(command)],
         )
 
 

@@ -225,10 +225,10 @@ class Leases:
         if not lacking or not is_under_way(self.journal) or self._restores():
             return
         why = (
-            f"Its Lease is gone from {' and '.join(lacking)}, as after `migrate finish` or `migrate rollback all` in another folder. "
+            f"Its Lease is gone from {' and '.join(lacking)}, as after `migrate finish` or `migrate rollback all` in another directory. "
             f"Only if you have deleted the Lease or restored etcd yourself, delete state/{state_files.LEASES_FILE}"
         )
-        raise OlderJournal("the migration was ended from another folder", why=why, hint=Hint("migrate status", "in the folder that has ended it"))
+        raise OlderJournal("the migration was ended from another directory", why=why, hint=Hint("migrate status", "in that directory"))
 
     def _restores(self) -> list[Transition]:
         """The transitions that have restored K3s from snapshots."""
@@ -276,9 +276,9 @@ class Leases:
     def _take(self, cluster: _Cluster, found: Lease | None) -> None:
         for _ in range(_TRIES):
             if found is not None and self._is_abandoned(found):
-                self._outrank([(cluster, found)], "This journal can lack its last changes. Take over the migration?", lags=True)
+                self._outrank([(cluster, found)], "This journal may lack its last changes. Take over the migration?", lags=True)
                 safe = "This journal has taken the migration over. No app was changed."
-                raise NotRestored("the journal has to be compared with the clusters", why="it can lack the last changes", safe=safe, hint=RESTORE)
+                raise NotRestored("the journal has to be compared with the clusters", why="it may lack the last changes", safe=safe, hint=RESTORE)
             if self._write(cluster, found.version if found is not None else ""):
                 return
             found = self._read(cluster)
@@ -292,7 +292,7 @@ class Leases:
         if not (operator.can_answer(severe=True, name=self.plan) and operator.confirm_typed(f"{facts}. {question}", self.plan)):
             hint = Hint(f"migrate {self.command()} --confirm {self.plan}", "takes over")
             why = f"{facts}. If that computer still works, continue there"
-            safe = "No cluster was changed. This folder moves nothing before a takeover."
+            safe = "No cluster was changed. Nothing can be moved from this directory until you take over."
             raise Locked("the Lease of another operator has expired, and was not taken over", why=why, safe=safe, hint=hint)
 
     def _write(self, cluster: _Cluster, version: str) -> bool:
@@ -324,7 +324,7 @@ class Leases:
             if all(other.silence for other in self._clusters.values()) and not (self.rolls_back or self.journal.open_transitions()):
                 self._clusters = {}
                 raise Unreachable(f"the Lease on {CLUSTERS[side]} cannot be taken", why=cluster.silence, hint="migrate doctor")
-            self.say({"event": "note", "text": f"Going on without the Lease on {CLUSTERS[side]}, which does not answer ({cluster.silence})"})
+            self.say({"event": "note", "text": f"Continuing without the Lease on {CLUSTERS[side]}, which does not answer ({cluster.silence})"})
 
     # ---- keeping ----
 

@@ -24,7 +24,7 @@ RESTORE = "migrate state restore"
 #: The kinds of entrances, fences and probes.
 _TEMPORARY_KINDS = ("Service", "ResourceQuota", "ValidatingAdmissionPolicy", "Ingress")
 _NOT_HERE = "a migration of these clusters is under way, and its journal is not here"
-_WAY_ON = "Run this command in the folder that has its state/, or restore the journal here"
+_WAY_ON = "Run this command in the directory that has its state/, or restore the journal here"
 #: Returns the objects of a side and a kind, for a command that lists them anyway.
 Listed = Callable[[str, str], Sequence[Mapping[str, Any]]]
 
@@ -41,7 +41,7 @@ def refuse_other_journal(kube: Kube, lease: Lease, journal: Any) -> None:
     if lease.journal != journal.lineage:
         raise OtherJournal(_NOT_HERE, why=f"{described(lease, cluster)}. {_WAY_ON}", hint=RESTORE)
     if lease.position > journal.position():
-        what = "this journal is an older copy: the migration has gone on without it"
+        what = "this journal is an older copy: the migration has continued without it"
         raise OlderJournal(what, why=f"{described(lease, cluster)}. {_WAY_ON}", hint=RESTORE)
 
 

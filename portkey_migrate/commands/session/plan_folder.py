@@ -39,7 +39,7 @@ def has_plan(folder: Path) -> bool:
 def write_new(folder: Path, texts: Mapping[str, str]) -> tuple[list[str], list[str]]:
     """Writes the files that do not exist. Returns those, and the others. An interrupted command can be repeated."""
     if (folder / "phases").is_dir() and any((folder / "phases").iterdir()):
-        raise Usage(f"{folder / 'phases'} has files, but no plan", why="`migrate init` writes into an empty folder", hint="ls -A phases")
+        raise Usage(f"{folder / 'phases'} has files, but no plan", why="`migrate init` writes into an empty directory", hint="ls -A phases")
     folder.mkdir(parents=True, exist_ok=True)
     new, kept = folder / _NEW, []
     shutil.rmtree(new, ignore_errors=True)

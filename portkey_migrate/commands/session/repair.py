@@ -119,7 +119,7 @@ class Repairs:
         moving = still_moving(self.journal)
         listing = list_everything(kube, without=_NOT_READ, keep=_if_managed)
         if "forbidden" in listing.unread.values():
-            raise Refused("the repair may not list all objects of Talos", hint=_AS_ADMINISTRATOR)
+            raise Refused("the repair may not list all objects on Talos", hint=_AS_ADMINISTRATOR)
         self.findings.notes += [f"{kind} was not read on Talos: {why}." for kind, why in listing.unread.items()]
         if apps := [app.name for app in _moving_apps(self.journal)]:
             self.findings.notes.append(f"The objects of {listed(apps)} on Talos are left out until the commit.")
@@ -145,7 +145,7 @@ class Repairs:
         if side not in self._kubes:
             kube, pin = self.connections.kube(side), self.journal.pins().get(side)
             if pin is not None and kube.identity() != (pin.uid, pin.ca_sha256):
-                raise WrongCluster(f"the {side} is not the pinned cluster", why=f"pinned is {pin.context}, {pin.server}", hint="migrate pin")
+                raise WrongCluster(f"the {side} is not the pinned cluster", why=f"pinned: {pin.context}, {pin.server}", hint="migrate pin")
             self._kubes[side] = kube
         return self._kubes[side]
 

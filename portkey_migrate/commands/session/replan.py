@@ -112,7 +112,7 @@ class _Replanning:
         """The home with the owner's answers. The options of the first run are read from the plan."""
         request = self.request
         if versions.is_under_way and (request.retired or request.overlays or request.strategy not in ("", plan.strategy)):
-            what = "the migration is under way, so its strategy and its machines stay as they are"
+            what = "the migration is under way, so its strategy and its nodes stay as they are"
             raise Refused(what, why=f"it has begun with {listed(sorted(versions.begun))}", hint="migrate init --replan")
         home = init.read_home(replace(request, strategy=request.strategy or plan.strategy), self.connections, self.state)
         names = [machine.name for machine in home.machines]
@@ -137,8 +137,8 @@ class _Replanning:
         """The new plan, and the obstacle of its order. An order that the owner has made or begun stays unless only the proposed one works."""
         new_apps = under_way.for_new_apps(home, versions)
         if versions.is_under_way and new_apps and plan.moves_at_once:
-            why = f"K3s has {listed(new_apps[0].subjects)}, which the evening lacks"
-            raise Refused("an evening that has begun takes no further app", why=why, hint="migrate rollback all")
+            why = f"K3s has {listed(new_apps[0].subjects)}, which the plan does not include"
+            raise Refused("no app can be added to an all-at-once migration that has begun", why=why, hint="migrate rollback all")
         with_own_order = Draft(versions, proposed, new_apps, keeps_order=True)
         if not versions.is_under_way and not (versions.has_own_order and _has_same_frame(plan, home, has_new_apps=bool(new_apps))):
             return Draft(versions, proposed, (), keeps_order=False), init.obstacles(home, self.connections)

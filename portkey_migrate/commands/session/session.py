@@ -137,7 +137,7 @@ class Session:
             outcome = replace(outcome, next=f"Next: migrate advance {arguments(task)}", ahead="")
         elif subjects.reached(task, "done"):
             return outcome
-        return replace(outcome, lines=(*outcome.lines, "Now write Talos' folder, and commit and push it: migrate git"), goes_on=False)
+        return replace(outcome, lines=(*outcome.lines, "Now write the Talos directory, and commit and push it: migrate git"), goes_on=False)
 
     def rollback(self, subject: str, to: str | None = None) -> Outcome:
         self._doing(f"rollback {arguments(subject)}", to)
@@ -218,7 +218,7 @@ class Session:
             error.hint = "migrate refresh" if error.proposes(arguments(REFRESH_TASK)) or not error.hint else error.hint
             raise
         if left := [part.text for part in found if part.is_wrong and not part.steps]:
-            raise NeedsOperator(left[0], why=". ".join(left[1:]), safe="All else is up to date.", hint="migrate refresh")
+            raise NeedsOperator(left[0], why=". ".join(left[1:]), safe="Everything else is up to date.", hint="migrate refresh")
         return Outcome(REFRESH_TASK, "done", lines=("The relays are up to date.", *(f"{part.text}." for part in found if not part.steps)))
 
     def finish(self, show: Callable[[Ending], None]) -> Outcome:

@@ -68,7 +68,7 @@ class Trial:
         details = self.subjects.journal.latest_trials()[self.app].document()
         details |= {"namespace": namespace, "kept": forwards is not None, "portForward": forwards or []}
         is_on_k3s = judged.draft.side == "source"
-        goes_on = f"It goes on running for {duration(LIFETIME)} in the namespace {namespace}. What you change in it is thrown away."
+        goes_on = f"It keeps running for {duration(LIFETIME)} in the namespace {namespace}. What you change in it is thrown away."
         state = self._run.state_afterwards if forwards is None else goes_on
         kept = [
             *(f"To look at it: `{command}`" for command in forwards or ()),
@@ -82,7 +82,7 @@ class Trial:
         hints = [Hint(f"migrate try {arguments(self.app)} --keep", "leaves it running")] if forwards is None else []
         hints.append(Hint(f"migrate try {arguments(self.app)}", "after a fix"))
         if result.outcome != FAILED:
-            hints.append(Hint(self._run.move, "moves it all the same"))
+            hints.append(Hint(self._run.move, "moves it anyway"))
         error = Refused(headline, why=" ".join(result.sentences), safe=state, hint=hints, log_excerpts=judged.logs)
         app = self.subjects.plan.entry(self.app) if is_on_k3s else app_to_try(self.subjects, self.subjects.find(self.app))
         if result.outcome == FAILED and isinstance(app, App) and app.trial == RUN and not accepts_failure(self.subjects.plan, app):

@@ -83,7 +83,7 @@ def application(read: Callable[[], TeamPage], address: Address) -> Any:
         elif inner not in ("/", "/events"):
             answer = PlainTextResponse("Not found. The link may have changed.\n", 404, headers=_HEADERS)
         elif scope["method"] != "GET":
-            answer = PlainTextResponse("This page is for reading only.\n", 405, headers={**_HEADERS, "Allow": "GET"})
+            answer = PlainTextResponse("This page is read-only.\n", 405, headers={**_HEADERS, "Allow": "GET"})
         elif inner == "/events":
             answer = StreamingResponse(_events(latest), media_type="text/event-stream", headers=_HEADERS)
         else:
@@ -154,7 +154,7 @@ def lan_address() -> str:
         try:
             probe.connect(("192.0.2.1", 9))
         except OSError:
-            raise Usage("this machine has no route to a network", why="name its address with --address", hint="migrate serve --help") from None
+            raise Usage("this computer has no route to a network", why="specify its IP address with --address", hint="migrate serve --help") from None
         return str(probe.getsockname()[0])
 
 

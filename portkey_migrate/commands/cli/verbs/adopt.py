@@ -13,7 +13,7 @@ from portkey_migrate.commands.cli import options, run_command, subjects
 def command(subject: tuple[str, ...], shared: run_command.SharedOptions) -> int:
     """Records that you have moved an app by hand, after checking it.
 
-    The app has to be stopped on K3s, and to run and answer on Talos. Its data is not compared. `migrate` then blocks its Pods on K3s and
+    The app must be stopped on K3s, and must run and answer on Talos. Its data is not compared. `migrate` then blocks its Pods on K3s and
     relays its users and callers to Talos, as far as K3s allows. The app is then `committed`.
     """
     wanted = run_command.known_app(shared, subjects.parse(subject))

@@ -15,7 +15,7 @@ from portkey_migrate.commands.report.drawing.pages import Lines
 def command(shared: SharedOptions) -> None:
     """Prints what users should know before the next window: when it is, which apps move, and what they will notice.
 
-    The texts are those of `tell:` in phases/apps.yaml. Times are in the time zone of the plan. It sends nothing.
+    The texts come from `tell:` in phases/apps.yaml. Times are in the time zone of the plan. It sends nothing.
     """
     from portkey_migrate.commands.cli.team_status import TeamStatus
     from portkey_migrate.commands.report.team import messages

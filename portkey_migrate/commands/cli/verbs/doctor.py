@@ -13,18 +13,18 @@ from portkey_migrate.journal.read import load
 
 
 @click.command("doctor", cls=run_command.Verb, busy="Trying each connection")
-@click.option("--repair", is_flag=True, help="Repair what releases up to 0.4.0 have moved, so that removing a setting takes effect.")
+@click.option("--repair", is_flag=True, help="Repair the objects that releases up to 0.4.0 moved, so that removing a setting takes effect.")
 @click.option("-y", "--yes", is_flag=True, help="With --repair: do not ask. It never deletes a setting.")
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
 def command(shared: run_command.SharedOptions, *, repair: bool) -> int:
-    """Checks this machine and its access to the clusters, the machines and Proxmox.
+    """Checks this computer and its access to the clusters, the nodes and Proxmox.
 
-    It needs no journal, asks nothing, changes nothing, and waits some seconds at most for each system. Exit 3 if something does not work.
+    It needs no journal, asks nothing, changes nothing, and waits a few seconds at most for each system. Exit 3 if something does not work.
 
-    With --repair, it gives kubectl, Helm, Flux and Argo CD the fields that `migrate` still manages, and lists the removed settings that are still
-    in effect. It shows the objects and asks first. It also works without K3s, and after `migrate finish`.
+    With --repair, it hands the fields that `migrate` still manages to kubectl, Helm, Flux and Argo CD, and lists the removed settings that are
+    still in effect. It shows the objects and asks first. It also works without K3s, and after `migrate finish`.
     """
     from portkey_migrate.commands.session import doctor
 

@@ -12,10 +12,10 @@ from portkey_migrate.commands.cli import options, printing, run_command
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
 def command(shared: run_command.SharedOptions) -> None:
-    """Writes Talos' folder for Flux or Argo CD, for you to commit.
+    """Writes the Talos directory for Flux or Argo CD, for you to commit.
 
-    The files go into git/ beside phases/, with the paths that they get in your repository. They point to your own folders, and hold no secret.
-    A page among them rebuilds the cluster, also without GitOps. The command reads both clusters, changes neither, and pushes nothing.
+    The files go into git/ beside phases/, with the paths that they get in your repository. They point to your own directories, and hold no secrets.
+    One of them explains how to rebuild the cluster, even without GitOps. The command reads both clusters, changes neither, and pushes nothing.
     """
     from portkey_migrate.commands.session import git
 

@@ -29,11 +29,11 @@ _NOTICE = timedelta(days=1)
 @options.clusters
 @options.folders
 def command(shared: SharedOptions) -> int:
-    """Checks the apps that have moved, and tells people once about what is new. For cron or a systemd timer.
+    """Checks the apps that have moved, and notifies people once of each new finding. Run it from cron or a systemd timer.
 
     It finds an app that does not answer, that an interrupted command has left down, or that runs or is synced on K3s again. It finds changes
-    that a rollback cannot carry, such as a new image, outdated relays, and a soak that is over. It also announces the next window, one day before.
-    It changes no cluster. Exit 9 as long as something is wrong.
+    that a rollback cannot carry back (such as a new image), outdated relays, and a soak that is over. It also announces the next window, one day
+    ahead. It changes no cluster. Exit 9 as long as something is wrong.
     """
     from portkey_migrate.commands.session.guard import Guard
     from portkey_migrate.journal import guard_file, seal

@@ -25,7 +25,7 @@ def _overlays(_context: click.Context, _option: click.Parameter, given: tuple[st
 
 
 @click.command("init", cls=run_command.Verb, busy="Reading the cluster")
-@click.option("--name", metavar="NAME", default="", help="The name of the plan. Default: the name of the folder.")
+@click.option("--name", metavar="NAME", default="", help="The name of the plan. Default: the name of the directory.")
 @click.option(
     "--example",
     type=click.Choice(STRATEGIES),
@@ -38,12 +38,12 @@ def _overlays(_context: click.Context, _option: click.Parameter, given: tuple[st
     "--strategy",
     type=click.Choice(STRATEGIES),
     default=ROLLING,
-    help="`rolling` moves apps and machines one by one. `all-at-once` stops everything and converts all machines in one evening.",
+    help="`rolling` moves apps and nodes one by one. `all-at-once` stops everything and converts all nodes in a single downtime.",
 )
 @click.option("--repo", metavar="PATH", default="", help="Your Git checkout, for the charts and values in it. It is added to your settings.")
-@click.option("--retire", metavar="NODE", multiple=True, help="A machine that gets no Talos, and is switched off at the end. Can be repeated.")
-@click.option("--board", metavar="NODE=OVERLAY", multiple=True, callback=_overlays, help="Talos' overlay for a board that is not recognized.")
-@click.option("--replan", is_flag=True, help="Update the plan that exists. Your answers and edits stay, and so does what has begun.")
+@click.option("--retire", metavar="NODE", multiple=True, help="A node that is switched off at the end instead of converted. Can be repeated.")
+@click.option("--board", metavar="NODE=OVERLAY", multiple=True, callback=_overlays, help="The Talos overlay for a board that is not recognized.")
+@click.option("--replan", is_flag=True, help="Update the existing plan. It keeps your answers, your edits, and whatever has already begun.")
 @click.option("--dry-run", is_flag=True, help="With --replan: show the changes, and write nothing.")
 @options.clusters
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
@@ -62,9 +62,9 @@ def command(
 ) -> None:
     """Reads your clusters and writes a plan for you to review.
 
-    It also reads the machines, if ssh reaches them. It changes nothing there or in a cluster. A plan that exists changes only with --replan:
+    It also reads the nodes, if ssh can reach them. It changes nothing there or in a cluster. An existing plan changes only with --replan:
     without it, the command shows what has changed in the clusters since. The warnings are shortened to fit on one screen, and `-o wide`
-    has all of them.
+    shows all of them.
     """
     from portkey_migrate.commands.session import init, plan_folder
     from portkey_migrate.commands.session.replan import replan as update_plan
@@ -78,7 +78,7 @@ def command(
     if dry_run and not replan:
         raise Usage("--dry-run needs --replan", hint="migrate init --replan --dry-run")
     if replan and not plan_folder.has_plan(folder):
-        raise NoPlan("no plan found", why=f"--replan updates one, and {folder} has none", hint="migrate init")
+        raise NoPlan("no plan found", why=f"--replan updates an existing plan, and {folder} has none", hint="migrate init")
     page: Page
     if replan:
         page = ReplanPage(update_plan(folder, state, shared.options(), request, is_dry_run=dry_run, progress=printing.busy_with))

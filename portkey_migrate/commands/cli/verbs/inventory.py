@@ -13,10 +13,10 @@ from portkey_migrate.commands.report.inventory import InventoryPage
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
 def command(shared: run_command.SharedOptions) -> None:
-    """Shows where each object of K3s belongs, and what blocks each app.
+    """Shows where each K3s object belongs, and what blocks each app.
 
     An object belongs to an app, is shared, is part of the platform, is left behind, or is unassigned. The command reads K3s and the plan, and works
-    before Talos exists and while decisions are open. It sends no request to an app, and exits with 0 also if an app is blocked.
+    before Talos exists and while decisions are open. It sends no request to an app, and exits with 0 even if an app is blocked.
     """
     from portkey_migrate.commands.session import inventory
     from portkey_migrate.commands.session.plan_files import load_draft

@@ -32,7 +32,7 @@ def command() -> None:
 def up(world: str, seed: int, shared: run_command.SharedOptions) -> None:
     """Starts the lab in the background and prints two export lines.
 
-    For the plan of `migrate init --example`, the world `portkey` has both clusters and 4 apps, so that one can move at once. `portkey-start-apps`
+    For the plan of `migrate init --example`, the world `portkey` has both clusters and 4 apps, so that one can move right away. `portkey-start-apps`
     has only K3s with all 29 apps, for all phases. To try `migrate init`, use `attic`, `rack`, `shelf` or `solo`.
 
     kubectl works on the simulated clusters too. Time passes in the lab only while `migrate` runs, and with `migrate lab wait 1h`.

@@ -20,10 +20,10 @@ REFUSED, ONLY_WARNINGS = 3, 4
 def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Runs every check of the next move, for one subject or for the whole plan.
 
-    For the whole plan, it checks each app and each machine. It also shows what `lint` and `doctor` find, which does not change the exit status.
+    For the whole plan, it checks each app and each node. It also shows what `lint` and `doctor` find, which does not change the exit status.
     For one subject, it also shows whether its needs, its soak or its window refuse the move at present. That does not change the exit status.
     For an app that runs on Talos, it also measures how much was written since the switchover, and records that for `migrate status`.
-    The result for the whole plan fits on one screen. `-o wide` has every finding with its fix, and lists the passed checks.
+    The result for the whole plan fits on one screen. `-o wide` shows every finding with its fix, and lists the passed checks.
     It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
     """
     from portkey_migrate.commands.session import end_of_k3s, preflight

@@ -22,10 +22,10 @@ from portkey_migrate.journal import file
 )
 @click.option("--dry-run", is_flag=True, help="Show the runbook and what would refuse the rollback, and change nothing.")
 @click.option("--without-copy", is_flag=True, help="Do not copy volumes back: K3s starts with its files from before the move.")
-@click.option("--overwrite", is_flag=True, help="Copy volumes back without saving what that replaces on K3s, if there is no room for it.")
-@click.option("--keep-in-volume", is_flag=True, help="Save what a copy back replaces in the volume itself, where the app can read it.")
-@click.option("--talos-is-off", is_flag=True, help="State that Talos, or the machine of the app, is switched off. Nothing is copied back.")
-@click.option("--from-snapshots", is_flag=True, help="With `all`, as the last resort: stop all VMs, and restore those of K3s from their snapshots.")
+@click.option("--overwrite", is_flag=True, help="Copy volumes back without saving what that replaces on K3s, if there is no disk space for it.")
+@click.option("--keep-in-volume", is_flag=True, help="When copying back, save the replaced data in the volume itself, where the app can read it.")
+@click.option("--talos-is-off", is_flag=True, help="State that Talos, or the app's node, is switched off. Nothing is copied back.")
+@click.option("--from-snapshots", is_flag=True, help="With `all`, as the last resort: stop all VMs, and restore the K3s VMs from their snapshots.")
 @options.of_a_change(events=True)
 def command(subject: tuple[str, ...], to: str | None, dry_run: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Rolls back an app, a node, a task or a phase; `all` rolls back everything.
@@ -36,8 +36,8 @@ def command(subject: tuple[str, ...], to: str | None, dry_run: bool, shared: run
     if wanted is None:
         raise Usage("rollback needs a subject", hint="migrate rollback --help")
     if shared.from_snapshots and (wanted != "all" or to or dry_run or shared.without_copy or shared.overwrite or shared.keep_in_volume):
-        why = "it restores all VMs of K3s together, and says what that loses before it asks"
-        raise Usage("--from-snapshots needs `all`, and takes no other option of a rollback", why=why, hint="migrate rollback all --from-snapshots")
+        why = "it restores all K3s VMs together, and says what that loses before it asks"
+        raise Usage("--from-snapshots needs `all`, and takes no other rollback option", why=why, hint="migrate rollback all --from-snapshots")
     if shared.keep_in_volume and (shared.overwrite or shared.without_copy):
         raise Usage("--keep-in-volume cannot be combined with --overwrite or --without-copy", hint="migrate rollback --help")
     run_command.known_subject(shared, wanted, rolls_back=True)

@@ -14,7 +14,7 @@ _EXTRA = ("anyio", "segno", "starlette", "uvicorn")
 @click.command("serve", cls=run_command.Verb)
 @click.option("--lan", is_flag=True, help="Let other devices open the page, with a link that contains a token. Prints the link also as a QR code.")
 @click.option("--port", type=click.IntRange(0, 65535), default=8642, show_default=True, help="The port to listen on. 0: any free one.")
-@click.option("--address", metavar="IP", help="With --lan: the address of this machine to listen on. Default: that of the default route.")
+@click.option("--address", metavar="IP", help="With --lan: the IP address of this computer to listen on. Default: that of the default route.")
 @click.option("--name", metavar="HOST", default="", help="The host name in the link, if a certificate or your DNS has one.")
 @click.option("--cert", metavar="FILE", default="", help="A TLS certificate, with --key.")
 @click.option("--key", metavar="FILE", default="", help="The key of the certificate.")
@@ -23,7 +23,7 @@ _EXTRA = ("anyio", "segno", "starlette", "uvicorn")
 def command(lan: bool, port: int, address: str | None, name: str, cert: str, key: str, shared: run_command.SharedOptions) -> None:  # noqa: FBT001 - click passes by keyword
     """Serves the page of `migrate report -o html` and keeps it up to date.
 
-    Without --lan only this machine can open it. It changes nothing and never blocks another command.
+    Without --lan only this computer can open it. It changes nothing and never blocks another command.
     """
     try:
         from portkey_migrate.commands.web import qr_code, server
@@ -41,7 +41,7 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
     if cert:
         server.check_certificate(cert, key)
     if address and not lan:
-        raise Usage("--address needs --lan", why="without --lan only this machine can open the page", hint="migrate serve --lan")
+        raise Usage("--address needs --lan", why="without --lan only this computer can open the page", hint="migrate serve --lan")
     status = TeamStatus(shared)
     status.page()  # an unusable journal is an error of the command, before anybody gets a link
     progress_output.escape_messages()
@@ -57,7 +57,7 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
 
 def _notes(*, lan: bool, encrypted: bool) -> list[str]:
     if not lan:
-        return ["Only this machine can open this page. For other devices: migrate serve --lan", "To stop: Ctrl-C"]
+        return ["Only this computer can open this page. For other devices: migrate serve --lan", "To stop: Ctrl-C"]
     note = "Everybody who has this link can read the page until you stop the server. They can change nothing."
-    plain = "The connection is not encrypted, so others in this network could read along. To encrypt it: --cert and --key"
+    plain = "The connection is not encrypted, so others on this network could read the page. To encrypt it: --cert and --key"
     return [note, *([] if encrypted else [plain]), "To stop: Ctrl-C"]

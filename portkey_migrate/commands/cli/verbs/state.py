@@ -24,13 +24,13 @@ _passphrase_from = click.option(
 def command() -> None:
     """Copies the journal off this computer, and restores it on another.
 
-    Once a passphrase is set, each move stores encrypted copies in both clusters. They contain the plan and the credentials of Talos.
+    Once a passphrase is set, each move stores encrypted copies in both clusters. They contain the plan and the Talos credentials.
     """
 
 
 @command.command("backup", cls=run_command.Verb, short_help="Stores an encrypted copy of the journal.")
 @click.argument("file", required=False, type=click.Path(path_type=Path), shell_complete=completion.files)
-@click.option("--new-passphrase", is_flag=True, help="Use another passphrase from now on.")
+@click.option("--new-passphrase", is_flag=True, help="Use a different passphrase from now on.")
 @_passphrase_from
 @options.confirmations
 @options.clusters
@@ -69,8 +69,8 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, shared
 @click.argument("file", required=False, type=click.Path(path_type=Path), shell_complete=completion.files)
 @click.option("--newest", is_flag=True, help="If a cluster has a newer copy than FILE, restore that one.")
 @click.option("--repository", metavar="ADDRESS", default="", help="The restic repository for exports, if there is neither a plan nor a cluster.")
-@click.option("--newest-data", metavar="APP=k3s|talos", multiple=True, help="State where the data of an app is, if the clusters do not tell.")
-@click.option("--talos-is-off", is_flag=True, help="Go on although Talos does not answer.")
+@click.option("--newest-data", metavar="APP=k3s|talos", multiple=True, help="State where the data of an app is, if the clusters do not show it.")
+@click.option("--talos-is-off", is_flag=True, help="Continue even if Talos does not answer.")
 @click.option("--insecure-skip-tls-verify", "unverified", is_flag=True, default=None, help="Accept servers whose certificate is not verified.")
 @_passphrase_from
 @options.confirmations
@@ -82,8 +82,8 @@ def restore(
 ) -> int:
     """Restores the journal, and takes the migration over.
 
-    The copy comes from the clusters, or from FILE. The clusters show what was done after it. No app is changed. A folder without a plan also
-    gets the plan.
+    The copy comes from the clusters, or from FILE. The clusters show what was done after it. No app is changed. If the directory has no
+    plan, the plan is restored too.
     """
     from portkey_migrate.commands.session.recovery.restore import Request, Restore, compare_with_clusters
     from portkey_migrate.journal import restoration
@@ -119,7 +119,7 @@ def _ask_passphrase(is_new: bool) -> str:  # noqa: FBT001 (the signature of `Ask
     printing.LIVE.clear()
     try:
         passphrase = getpass.getpass("New passphrase for copies of the journal: " if is_new else "Passphrase of the journal's copies: ").strip()
-        if is_new and getpass.getpass("The same again: ").strip() != passphrase:
+        if is_new and getpass.getpass("Repeat the passphrase: ").strip() != passphrase:
             raise Usage("the two passphrases differ", hint="migrate state backup")
     except EOFError:
         raise Usage("no passphrase was typed", hint="migrate state --help") from None

@@ -22,7 +22,7 @@ _INTERVAL = 2.0  # seconds
 def command(subject: tuple[str, ...], watch: bool, shared: SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Shows what moves, what has moved and what is next; which cluster serves each app; and the next command. For one subject it shows all details.
 
-    It asks no cluster, so it also works while both clusters are down.
+    It contacts no cluster, so it also works while both clusters are down.
     """
     wanted = subjects.parse(subject)
 

@@ -17,9 +17,9 @@ from portkey_migrate.core.errors import Usage
 @options.utc
 @options.folders
 def command(shared: run_command.SharedOptions) -> None:
-    """Shows a journal that was not written on this machine, and accepts it.
+    """Shows a journal that was not written on this computer, and accepts it.
 
-    Commands refuse a journal from a repository, another machine or a backup, and one that another program has changed: it could make them delete
+    Commands refuse a journal from a repository, another computer or a backup, and one that another program has changed: it could make them delete
     objects that its author chose. To accept it, type the name of the plan, or give it with --confirm.
     """
     from portkey_migrate.commands.report.trust import Contents

@@ -19,18 +19,18 @@ def _bytes(_context: click.Context, _option: click.Parameter, text: str) -> int:
 
 @click.command("try", cls=run_command.Verb)
 @subjects.argument("app NAME", required=True)
-@click.option("--keep", is_flag=True, help="Leave the trial running, to look at it.")
+@click.option("--keep", is_flag=True, help="Leave the trial running, so that you can inspect it.")
 @click.option(
-    "--copy-up-to", "limit", metavar="SIZE", default="5Gi", show_default=True, callback=_bytes, help="A volume with more data starts empty."
+    "--copy-up-to", "limit", metavar="SIZE", default="5Gi", show_default=True, callback=_bytes, help="A volume with more data than this starts empty."
 )
 @options.of_a_change(events=True)
 def command(subject: tuple[str, ...], keep: bool, limit: int, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Starts a prepared app on Talos for a test, without a downtime.
 
-    It runs on a throwaway copy of its data, and reaches only its own Pods and DNS. K3s goes on serving its users. The trial passes (exit
+    It runs on a throwaway copy of its data, and reaches only its own Pods and DNS. K3s keeps serving its users. The trial passes (exit
     status 0), fails or is inconclusive (both 3). `migrate rollback app NAME` removes one that was kept or interrupted.
 
-    If everything moves at once, it runs on K3s from a restored export, and does not try Talos itself.
+    In an all-at-once migration, it runs on K3s from a restored export, and does not test Talos itself.
     """
     wanted = run_command.known_app(shared, subjects.parse(subject))
     return run_command.run("try", shared, wanted, lambda session: session.try_app(wanted, keep=keep, limit=limit))

@@ -26,7 +26,7 @@ def command(file: Path, blocks: Path, to: Path, output: str) -> None:
     has to be as the rollback left it. It is only read, and no plan, journal or cluster is needed.
 
     \b
-    The blocks are in the claim pm-kept-CLAIM, or in an archive. Example:
+    The blocks are in the PVC pm-kept-PVC_NAME, or in an archive. Example:
       migrate unpatch app.db --blocks MOVE-blocks/app.db --to earlier.db
     """  # noqa: D301 - click needs the character \b to keep the lines of the example
     from portkey_migrate.data.copy.unpatch import unpatch

@@ -32,7 +32,7 @@ def rest_line(details: Sequence[Detail], command: str) -> list[Block]:
     hidden = details.count(Detail.HIDDEN)
     if not hidden and Detail.BRIEF not in details:
         return []
-    lacking = f"{hidden} more, and all in full" if hidden else "all in full"
+    lacking = f"{hidden} more, and all details" if hidden else "all details"
     return [Command(command, f"shows {lacking}", "More:")]
 
 

@@ -25,7 +25,7 @@ _STEPS = (
     ("Resume GitOps", "Pause GitOps", "resume-sync resume-flux"),
     ("Connect the clusters", "Disconnect the clusters", "entrance-namespace entrance-authority entrance-secret entrance-service entrance-deployment"),
     ("Connect the clusters", "Disconnect the clusters", "entrance-detour"),
-    ("Let it call other apps", "Remove the stand-ins", "stand-in stand-in-copy stand-in-namespace"),
+    ("Set up proxies to other apps", "Remove the stand-ins", "stand-in stand-in-copy stand-in-namespace"),
     (
         "Create its objects on Talos",
         "Delete its objects on Talos",
@@ -33,13 +33,13 @@ _STEPS = (
     ),
     ("Create its objects on Talos", "Delete its objects on Talos", "retain volume claim empty-claim missing-claim folder-volume folder-claim"),
     ("Create placeholders on Talos", "", "placeholder"),
-    ("Ask the registries for its images", "", "ask-registries"),
+    ("Query the image registries", "", "ask-registries"),
     ("", "", "baseline-namespace"),
     ("Pull its images on K3s", "", "pull-images pull-tag"),
     ("Start the relays", "Remove the relays", "relay relay-secret relay-policy to-service to-policy follower-service sender-service"),
     ("Update the relays", "", "renew update start-new-pods"),
     ("Stop the idle relays", "Start the relays", "stop-relay"),
-    ("Look at its folders on K3s", "", "look-for-links end-look-for-links"),
+    ("Check its directories on K3s", "", "look-for-links end-look-for-links"),
     ("Back up on K3s", "", "safety-backup dump-database"),
     ("Try to restore the dump", "", "try-dump"),
     ("Back up on Talos", "Stop the backups on Talos", "sync-source backup-repository backup-schedule"),
@@ -51,7 +51,7 @@ _STEPS = (
     ("Stop on {side}", "", "stop-writes end-instances"),
     ("Switch users to Talos", "Switch users to K3s", "route traefik-route release-service-address release-address take-address"),
     ("", "Switch users to K3s", "close-to"),
-    ("Give the images their tags", "", "unpin-images"),
+    ("Restore the image tags", "", "unpin-images"),
     ("Carry the settings back", "", "carry-setting"),
     ("Unmount the data disk", "", "unmount-on-k3s unmount-on-talos"),
     ("Mount the data disk", "", "mount-on-k3s mount-on-talos"),
@@ -61,11 +61,11 @@ _STEPS = (
     ("Create the trial", "Remove the trial", "trial-namespace trial-setting trial-object"),
     ("Copy the volumes", "", "trial-copy"),
     ("Restore the volumes", "", "trial-room trial-restore"),
-    ("Cut it off, and prove that", "", "trial-prover trial-policy"),
+    ("Isolate it and verify that", "", "trial-prover trial-policy"),
     ("Start and watch the app", "", "trial-pod trial-verdict"),
     ("", "", "start-trial-copy end-trial-copy end-trial-restore discard-trial-volume trial-stop trial-removal"),
     # ---- relocations ----
-    ("Try the other machine", "", "placeholder-on-destination"),
+    ("Test the other node", "", "placeholder-on-destination"),
     ("Prepare the directories", "Remove the helpers", "relocation-namespace old-folder-volume claim-folder"),
     ("Stop the app", "", "end-claim-users"),
     ("Switch the volumes", "", "switch-volume bind-again"),
@@ -99,19 +99,19 @@ _STEPS = (
     ("Take snapshots of the VMs", "Delete the new snapshots", "vm-snapshot"),
     ("Delete older snapshots", "", "vm-snapshot-drop"),
     ("Save a snapshot of etcd", "", "k3s-etcd-snapshot copy-k3s-etcd-snapshot talos-etcd-snapshot"),
-    ("Export the objects of K3s", "", "export-objects"),
+    ("Export the K3s objects", "", "export-objects"),
     ("Download the charts", "", "download-chart"),
     ("Copy the chart's Secrets", "", "seed-for-chart"),
     ("", "", "give-secret-to-helm restore-passwords read-passwords"),
     ("Run the commands", "Run the undo commands", "commands"),
     ("Copy Secrets and ConfigMaps", "Delete the copies", "seed-secret seed-config-map read-sealing-keys"),
-    ("Copy the settings of the platform", "Delete the copies", "seed-object give-definition-to-helm custom-dns restart-coredns"),
+    ("Copy the platform settings", "Delete the copies", "seed-object give-definition-to-helm custom-dns restart-coredns"),
     ("Copy the platform", "", "platform-namespace platform-object"),
     ("Wait for the platform", "", "platform-pods platform-webhooks"),
     ("Copy Traefik's certificates", "", "traefik-certificates"),
     ("Copy the Applications", "", "argocd-copy"),
-    ("Read the folder from Git", "", "argocd-root flux-root flux-fetch"),
-    ("Deploy Talos from Git", "Stop following the folder", "flux-inline-settings flux-release-root argocd-take-over-release argocd-release-root"),
+    ("Read the directory from Git", "", "argocd-root flux-root flux-fetch"),
+    ("Deploy Talos from Git", "Stop syncing the directory", "flux-inline-settings flux-release-root argocd-take-over-release argocd-release-root"),
     ("Test the storage", "Remove the test", "storage-test"),
     ("", "", "storage-test-remove storage-test-policy"),
     ("Stop automatic reboots", "Allow automatic reboots", "lock-kured stop-updates"),
@@ -120,7 +120,7 @@ _STEPS = (
     ("Delete the kept files", "", "discard-kept-files"),
     ("Restore the reclaim policies", "", "restore-reclaim-policy"),
     ("Delete the RBD snapshots", "", "drop-restore-point"),
-    ("Take over the K3s address", "", "take-over-k3s-address"),
+    ("Take over the K3s VIP", "", "take-over-k3s-address"),
     # ---- named by their effect or their pass ----
     ("", "", "scale suspend suspend-daemonset operate keep-off open-to activate-relay copy"),
     # ---- parts of the activities above ----
@@ -155,7 +155,7 @@ _BY_EFFECT = {
     "backed-up:target": Activity("Back up on Talos", quotes=True),
 }
 #: The short pass `timed` belongs to the one before it.
-_PASSES = {"first": "Copy the volumes", "again": "Copy the changes so far", "last": "Copy the last changes", "restore": "Restore the files of K3s"}
+_PASSES = {"first": "Copy the volumes", "again": "Copy the changes so far", "last": "Copy the last changes", "restore": "Restore the K3s files"}
 CHECKS = {"database-is-complete": "Compare the databases", "node-has-joined": "Join the new cluster"}
 
 

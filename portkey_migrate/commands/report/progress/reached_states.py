@@ -19,7 +19,7 @@ _MEANINGS = {
     ("app", "protected", "Talos"): ("now runs on Talos", "now run on Talos"),
     ("app", "committed", "Talos"): ("runs on Talos, and its move is complete", "run on Talos, and their moves are complete"),
     ("node", "installed", ""): ("has Talos on its disk", "have Talos on their disks"),
-    ("node", "joined", ""): ("is now a node of Talos", "are now nodes of Talos"),
+    ("node", "joined", ""): ("is now a Talos node", "are now Talos nodes"),
     ("node", "k3s", ""): ("is rolled back", "are rolled back"),
 }
 

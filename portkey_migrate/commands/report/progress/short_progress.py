@@ -108,7 +108,7 @@ class ShortProgress:
         return [*lines, f"! {subject.name}  Rolling back automatically"]  # the error at the end says why
 
     def _on_resumed(self, subject: _Subject, event: events.Resumed) -> list[str]:
-        return [f"· {subject.name}  Continuing where {event.get('who') or 'the last command'} has stopped"]
+        return [f"· {subject.name}  Continuing where {event.get('who') or 'the last command'} stopped"]
 
     def _on_row(self, subject: _Subject, event: events.RowBegins) -> list[str]:
         item, activity, back = event["item"], activity_of(event["item"]), event.get("direction") == "back"
@@ -119,7 +119,7 @@ class ShortProgress:
         subject.asks, subject.changes = isinstance(item, (Confirm, Question)), not isinstance(item, Check)
         lines = self._finished(subject) if subject.asks or (subject.title and activity.title not in ("", subject.title)) else []
         if subject.asks and subject.reason:
-            lines, subject.reason = [*lines, f"! {subject.name}  What has failed: {subject.reason}"], ""
+            lines, subject.reason = [*lines, f"! {subject.name}  What failed: {subject.reason}"], ""
         subject.title = shown(activity.title) or subject.title
         subject.row, subject.wait, subject.is_running = activity, {}, not subject.asks
         return [*lines, *(self._passed(subject) if activity.title else [])]

@@ -88,7 +88,7 @@ def _data(facts: _RecordedFacts, moving: OpenTransition | None, serves: str, *, 
         opened = f"before the outage only {before} had the RBD image open; now " if before else ""
         return f"{opened}{serving.describe_writer(moving, past=facts.past)}"
     if (relocated := facts.row("copies:machine")) is not None and "sha256" in _values(relocated):
-        return f"copied to the other machine, where all files have the same checksums ({_amounts(facts, relocated)}); {facts.when_done(relocated)}"
+        return f"copied to the other node, where all files have the same checksums ({_amounts(facts, relocated)}); {facts.when_done(relocated)}"
     check = facts.row("one-writer:target", "one-writer:source")
     if check is None and (copied := facts.row("copies:target", "copies:source")) is not None:
         to, started = CLUSTERS[effect(copied).partition(":")[2]], facts.row("starts:target")
@@ -125,7 +125,7 @@ def _users(facts: _RecordedFacts, serves: str) -> str:
     if row is None:
         return f"served by {serves}, not checked yet" if serves else ""
     address = _values(row).get("address", "")
-    entry = f"the ingress of K3s{f' ({address})' if address else ''}"
+    entry = f"the K3s ingress{f' ({address})' if address else ''}"
     if CLUSTERS.get(effect(row).partition(":")[2]) != serves:
         return f"served by {serves}, not checked since the last change"
     if row.name.startswith("app-runs-on-") or _values(row).get("without_route"):
@@ -252,7 +252,7 @@ def _old_files(facts: _RecordedFacts) -> str:
     """Where rollbacks have kept what they replaced. Only a copy looks into the volumes."""
     copies_back = (row for row in facts.past.rows if effect(row) == "copies:source" or row.name.startswith("copy-restore:"))
     stores = dict.fromkeys(filter(None, (_values(row).get(kept_files.STORE) for row in copies_back)))
-    places = [f"claim {store} on K3s" for store in stores]
+    places = [f"PVC {store} on K3s" for store in stores]
     places += [f"{found}, which the app can read" for found in kept_files.exposed(facts.past.rows)]
     return f"unless deleted since: {'; '.join(places)}" if places else ""
 

@@ -50,7 +50,7 @@ def _all_at_once(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTra
     if any(one.transition.direction == "back" for one in moving.values()):
         return [("migrate rollback all", "finishes the rollback")]
     return [
-        ("migrate advance", "continues with all apps and machines"),
+        ("migrate advance", "continues with all apps and nodes"),
         *([("migrate rollback all", "starts everything on K3s again")] if can_return else []),
     ]
 

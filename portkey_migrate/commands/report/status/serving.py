@@ -161,7 +161,7 @@ UNKNOWN_WRITER = "the active writer is unknown"
 #: warning; `done`: it was sent and verified, or it ended with a warning.
 _WITHIN_A_CLUSTER = (
     ("sent", "starts:machine", "the app is starting"),
-    ("sent", "copies:machine", "the app has stopped, and its volumes are changing their machine"),
+    ("sent", "copies:machine", "the app has stopped, and its volumes are moving to another node"),
     ("sent", "stops:machine", "the app is stopping"),
 )
 _FORWARD = (

@@ -114,7 +114,7 @@ class Report(NamedTuple):
         """A sentence for each app that is down, the longest outage first, and one for all that wait for the machines."""
         waiting = [one for one in self.apps if one.waits_for_talos]
         down = sorted((one for one in self.apps if one not in waiting), key=lambda one: -one.down_seconds)
-        together = "`migrate advance` or `migrate rollback all`" if self.can_return else "only `migrate advance` leads on"
+        together = "`migrate advance` or `migrate rollback all`" if self.can_return else "the only way forward is `migrate advance`"
         sentences = {"all": f"{waiting_apps(waiting, self.now, self.tz)}: {together}."} if waiting else {}
         return sentences | {
             app.subject: f"{app.subject} {words.down_since(app.down_since, self.now or app.down_since, self.tz, app.down_seconds, app.budget)}:"

@@ -96,7 +96,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         untrusted=snapshot.untrusted,
         seconds_left=soaks.seconds_left(snapshot.plan["soaks"], snapshot.states, now) if snapshot.plan.get("soaks") and not snapshot.finish else None,
     )
-    restore = ("migrate state restore", "a restore is unfinished, so this can be outdated")
+    restore = ("migrate state restore", "a restore is unfinished, so this may be outdated")
     return report._replace(next=[restore]) if snapshot.is_restoring and not snapshot.untrusted else report
 
 
@@ -243,7 +243,7 @@ def _note(subject: Any, moving: OpenTransition | None, last: Any, now: datetime,
 
 def _how_it_ended(back: Any, at: str) -> str:
     if back.gives_up_rollback:
-        return f"its rollback was given up {at}" + (f": {back.why}" if back.by_itself else "")
+        return f"its rollback was abandoned {at}" + (f": {back.why}" if back.by_itself else "")
     return f"its downtime was declined {at}" if is_declined_downtime(back.why) else f"rolled back automatically {at}: {back.why}"
 
 
@@ -277,7 +277,7 @@ def _headline(
     if all(moves.moving is None for moves in known.values()) and all(app.down_since is None for app in apps):
         moving = "No app is moving."
     if waiting:
-        moving = f"{waiting_apps(waiting, *when)}, and will be until all machines run Talos. {moving}".strip()
+        moving = f"{waiting_apps(waiting, *when)}, and will be until all nodes run Talos. {moving}".strip()
     return " ".join(part for part in (*first.values(), moving, f"Apps: {counts}." if counts else "", _last_check(known, *when)) if part)
 
 
@@ -378,5 +378,5 @@ def _end_of_k3s(snapshot: Any) -> list[str]:
     if k3s.last is None:
         return []
     if k3s.is_destroyed:
-        return ["K3s has ended and its disks are destroyed: nothing can be rolled back to K3s."]
-    return [f"K3s has ended. To roll an app back, first start K3s again: `migrate rollback {arguments(k3s.last.id)}`."]
+        return ["K3s is decommissioned and its disks are destroyed: nothing can be rolled back to K3s."]
+    return [f"K3s is decommissioned. To roll an app back, first start K3s again: `migrate rollback {arguments(k3s.last.id)}`."]

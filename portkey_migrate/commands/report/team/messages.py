@@ -46,14 +46,14 @@ def restarting(apps: Sequence[str], slow: Collection[str]) -> Message:
         "downtime", title,
         _text(
             f"Not available for a moment, usually for less than a minute: {', '.join(apps)}.",
-            f"Perhaps until another machine has room: {', '.join(waiting)}." if waiting else "",
+            f"These may stay unavailable until another node has capacity: {', '.join(waiting)}." if waiting else "",
         ),
     )  # fmt: skip
 
 
 def rolled_back(app: str) -> Message:
     return Message(
-        "rollback", f"The move of {app} was undone", "The app runs where it ran before. It can be moved again later; you will be told before."
+        "rollback", f"The move of {app} was undone", "The app runs where it ran before. It can be moved again later; you will be told in advance."
     )
 
 
@@ -64,7 +64,7 @@ def question(command: str, since: datetime, tz: tzinfo | None) -> Message:
 
 def parked(subject: str) -> Message:
     name = subject.partition("/")[2]
-    return Message("question", f"The move of {name} has stopped and needs you", f"To see what has happened: migrate status {arguments(subject)}")
+    return Message("question", f"The move of {name} has stopped and needs you", f"To see what happened: migrate status {arguments(subject)}")
 
 
 def soak_over(subject: str) -> Message:

@@ -189,21 +189,21 @@ def _rollback(report: Report, k3s: K3s, last: SubjectStatus | None, plan: Plan |
     if all(app.serves != "Talos" for app in report.apps):
         return ["No app runs on Talos yet."]
     if k3s.is_destroyed:
-        return ["No app can be rolled back, because the disks of K3s are destroyed."]
+        return ["No app can be rolled back, because the K3s disks are destroyed."]
     return _limit_of_rollbacks(report, k3s, last, plan)
 
 
 def _limit_of_rollbacks(report: Report, k3s: K3s, last: SubjectStatus | None, plan: Plan | None) -> list[str]:
     """`last`: the machine that the plan converts last."""
     if any(app.strategy == ALL_AT_ONCE for app in report.apps):
-        return ["Apps can be rolled back only together with all machines: `migrate rollback all`."]
+        return ["Apps can be rolled back only together with all nodes: `migrate rollback all`."]
     if k3s.last is not None:
-        return [f"No app can be rolled back now, because {k3s.last.name} was the last node of K3s. Roll back {k3s.last.name} first."]
+        return [f"No app can be rolled back now, because {k3s.last.name} was the last K3s node. Roll back {k3s.last.name} first."]
     if plan is None:
-        return ["It is unknown until when apps can be rolled back, because the plan cannot be read."]
+        return ["It is not known how long apps can be rolled back, because the plan cannot be read."]
     if last is None:
-        return ["Apps can be rolled back until K3s ends, or `migrate finish` ends the migration. No date is set."]
-    return [f"Apps can be rolled back until {last.name}, the last node of K3s, is converted in phase {last.phase}. No date is set."]
+        return ["Apps can be rolled back until K3s is decommissioned, or `migrate finish` ends the migration. No date is set."]
+    return [f"Apps can be rolled back until {last.name}, the last K3s node, is converted in phase {last.phase}. No date is set."]
 
 
 def _exceptions(report: Report, k3s: K3s, now: datetime, tz: tzinfo | None) -> list[str]:

@@ -102,5 +102,5 @@ def _risks(page: TeamPage) -> Iterator[Block]:
 
 def _for_the_operator(page: TeamPage) -> list[Block]:
     warnings = f", {count(len(page.report.warnings), 'open warning')}" if page.report.warnings else ""
-    details = Line(f"The operator finds all tasks{warnings} and the details of each app with: migrate status -o wide")
+    details = Line(f"The operator can see all tasks{warnings} and the details of each app with: migrate status -o wide")
     return [details, *(Command(command, note, "Next command:") for command, note in page.report.next[:1])]

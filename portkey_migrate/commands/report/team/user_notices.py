@@ -101,7 +101,7 @@ def build(report: Report, plan: Plan | None, moves: Mapping[str, Sequence[Any]],
     undone = tuple(app.name for app in report.apps if app.serves == "K3s" and any(outage.app == app.name for outage in past))
     sentences = _sentences(report, down, uncertain)
     if running and _drains(moves):
-        sentences.append("A machine is being replaced, so apps can be unavailable for a moment.")
+        sentences.append("A node is being replaced, so apps may be unavailable for a moment.")
     return UserNotices(state, headline, tuple(sentences), tuple(down), tuple(past), undone, coming, len(ended) - len(past))
 
 
@@ -130,13 +130,13 @@ def _down(status: SubjectStatus, plan: Plan | None, *, running: bool, now: datet
     planned = since + timedelta(seconds=status.budget) if status.budget else None
     why = ""
     if status.waits_for_talos:
-        why = "" if planned is not None and planned > now else "It takes longer than planned."
+        why = "" if planned is not None and planned > now else "It is taking longer than planned."
     elif not running:
         why = "The move has stopped. The operator has to continue it."
     elif planned is None:
         why = "The plan has no limit for this downtime."
     elif planned <= now:
-        why = f"It takes longer than the planned {duration(status.budget)}."
+        why = f"It is taking longer than the planned {duration(status.budget)}."
     return DownApp(status.name, since, None if why or planned is None else next_minute(planned), why, _notice(plan, status.name))
 
 

@@ -34,7 +34,7 @@ def passphrase_of(connections: Connections, reference: str, ask: AskPassphrase, 
 def set_up(connections: Connections, reference: str, ask: AskPassphrase, file: Path | None, state: Path, *, replaces: bool) -> tuple[str, list[str]]:
     """Creates the key unless it exists. Returns the passphrase if one was given or needed, and what was done."""
     if file is not None and not file.parent.is_dir():
-        raise Usage(f"the folder {file.parent} does not exist", hint="migrate state backup FILE")
+        raise Usage(f"the directory {file.parent} does not exist", hint="migrate state backup FILE")
     credentials = connections.settings.credentials(connections.plan.name)
     key = None if replaces else CopyKey.load(credentials)
     if key is not None and not (file or reference or connections.settings.values.get("passphrase")):
@@ -61,13 +61,13 @@ def back_up(session: Session, file: Path | None, passphrase: str) -> list[str]:
             if copies.store():
                 lines += [f"The journal is copied to {listed(copies.places)}.", *(f"Warning: {problem}." for problem in copies.problems())]
             elif file is None:
-                raise Unreachable("no cluster has taken the copy of the journal", why=". ".join(copies.problems()), hint="migrate state backup FILE")  # noqa: TRY301 (with a file it is not raised)
+                raise Unreachable("no cluster accepted the copy of the journal", why=". ".join(copies.problems()), hint="migrate state backup FILE")  # noqa: TRY301 (with a file it is not raised)
         elif is_finished(session.journal):
             lines.append("The migration is finished, so the clusters keep no copy.")
     except (Locked, Refused, Unreachable) as error:
         if file is None:
             raise
-        lines.append(f"Warning: the clusters have got no copy: {error.what}.")
+        lines.append(f"Warning: the clusters did not receive a copy: {error.what}.")
     if file is not None:
         try:
             state_files.replace(file, encryption.encrypt_file(copies.archive(for_file=True).packed(), passphrase))

@@ -77,7 +77,7 @@ def find_snapshot_set(subjects: Subjects, context: Context) -> SnapshotSet:
     for disk in (disk for inventory in begun_apps(context) for disk in inventory.disks):
         _refuse(f"a move has begun with {disk}", "The restored K3s would start its app without that disk, or reset the disk")
     if lacking := missing_privileges(_PRIVILEGES, proxmox_of(context).privileges()):
-        raise Refused(f"the token of Proxmox may not: {', '.join(lacking)}", hint="migrate roles")
+        raise Refused(f"the Proxmox token may not: {', '.join(lacking)}", hint="migrate roles")
     tasks = [task for task in subjects.journal.subjects() if task.method == proxmox_snapshots.VM_SNAPSHOTS_TASK.name and task.state == "done"]
     takers = [move for task in tasks for move in subjects.journal.transitions(task.id) if move.direction == "forward"]
     refusals: list[Refused] = []
@@ -96,15 +96,15 @@ def _refuse(what: str, why: str) -> NoReturn:
 def _refuse_machines_outside(plan: Plan, context: Context) -> None:
     two_writers = "It could write to the same data as the restored K3s"
     if context.has_target and not talos_steps.task_of(plan):
-        _refuse("the machines of Talos cannot be stopped: this plan has not installed them", two_writers)
+        _refuse("the Talos nodes cannot be stopped: this plan has not installed them", two_writers)
     if without_vm := [name for name, node in plan.nodes.items() if not node.vm]:
-        _refuse(f"{listed(without_vm)} can be neither stopped nor restored", "The plan names no VM of Proxmox for it")
+        _refuse(f"{listed(without_vm)} can be neither stopped nor restored", "The plan names no Proxmox VM for it")
     for side in (side for side in ("source", "target") if side in context.identity):
         others = [node["metadata"]["name"] for node in context.list(side, "Node") if node["metadata"]["name"] not in plan.vms]
         if others and side == "target":
-            _refuse(f"{listed(others)} of Talos cannot be stopped: it is not a VM of the plan", two_writers)
+            _refuse(f"{listed(others)} in the Talos cluster cannot be stopped: it is not a VM in the plan", two_writers)
         if others:
-            _refuse(f"{listed(others)} of K3s has no snapshot: it is not a VM of the plan", "K3s would have old and new data at once")
+            _refuse(f"{listed(others)} in the K3s cluster has no snapshot: it is not a VM in the plan", "K3s would have old and new data at once")
 
 
 def _set_of(subjects: Subjects, context: Context, taken_by: Transition) -> SnapshotSet:
@@ -123,7 +123,7 @@ def _set_of(subjects: Subjects, context: Context, taken_by: Transition) -> Snaps
         else:
             talos[name] = vm
     if not taken:
-        _refuse(f"the snapshots {taken_by.key} were taken after the end of K3s", "They have only disks of Talos")
+        _refuse(f"the snapshots {taken_by.key} were taken after K3s was decommissioned", "They have only Talos disks")
     oldest_first = sorted(taken, key=taken.__getitem__)  # within one second, in the order in which they were taken
     k3s = {name: subjects.plan.vms[name] for name in reversed(oldest_first)}
     names = {vm: str(vms[str(vm)]["name"]) for vm in (*k3s.values(), *talos.values())}
@@ -137,7 +137,7 @@ def _had_left_k3s(subjects: Subjects, node: Subject, taken_by: Transition) -> bo
     has_returned = state != life.first and any(move.id > taken_by.id and move.direction == "back" for move in moves)
     if was_moving or has_returned or not life.rests(state):
         why = "It has returned to K3s since" if has_returned else "It was being converted then"
-        _refuse(f"{node.name} has no snapshot as a machine of K3s in the set {taken_by.key}", why)
+        _refuse(f"{node.name} has no snapshot as a K3s node in the set {taken_by.key}", why)
     return state != life.first
 
 
@@ -145,7 +145,7 @@ def _snapshot_time(context: Context, name: str, vm: int, taken_by: Transition) -
     for snapshot in context.list("proxmox", "Snapshot", str(vm)):
         if snapshot["name"] == taken_by.key and not snapshot.get("snapstate"):
             return int(snapshot["snaptime"])
-    _refuse(f"{name} (VM {vm}) has no snapshot in the set {taken_by.key}", "Machines from different sets do not form one cluster")
+    _refuse(f"{name} (VM {vm}) has no snapshot in the set {taken_by.key}", "VMs restored from different sets do not form one cluster")
 
 
 def _refuse_later_snapshots(snapshots: SnapshotSet, context: Context) -> None:
@@ -172,9 +172,9 @@ def losses(subjects: Subjects, snapshots: SnapshotSet) -> Iterator[str]:
 
     since = _time(snapshots.oldest)
     yield f"These VMs are stopped and restored from the snapshots {snapshots.taken_by.key} of {since}: {named(snapshots.k3s)}."
-    yield "Everything that was written to their disks since then is lost, also each change of an object of K3s."
+    yield "Everything that was written to their disks since then is lost, including every change to a K3s object."
     if snapshots.talos:
-        yield f"These VMs of Talos are stopped, and then get their K3s disks back: {named(snapshots.talos)}."
+        yield f"These Talos VMs are stopped, and then get their K3s disks back: {named(snapshots.talos)}."
     if new := {name: vm for name, vm in snapshots.talos.items() if subjects.plan.nodes[name].new is not None}:
         yield f"Of them, {named(new)} had no K3s disk, and is deleted with its disk at the end."
     readers = subjects.of_source()
@@ -277,7 +277,7 @@ class FromSnapshots:
     def _ask(self, question: str) -> None:
         ask(self.subjects, question, COMMAND, typed=True)
         self.agreed()
-        self.say({"event": "note", "text": "Do not start a VM of Talos from now on.", "stops_all_apps": True})
+        self.say({"event": "note", "text": "Do not start a Talos VM from now on.", "stops_all_apps": True})
 
     def _subjects(self, kind: str) -> list[Subject]:
         """Those that need others first."""
@@ -357,7 +357,7 @@ class FromSnapshots:
         if not all(isinstance(step, StopVm) for step in attempted):
             self._park(restore, task, context, error)
         self.journal.end_transition(restore.id, state=task.state, outcome="blocked", why=error.what)
-        safe = f"No VM was restored. These can be off, and `qm start ID` starts them again: {listed(stopped)}." if stopped else SAFE_UNCHANGED
+        safe = f"No VM was restored. These may be off, and `qm start ID` starts them again: {listed(stopped)}." if stopped else SAFE_UNCHANGED
         raise Refused(f"not all VMs can be stopped: {error.what}", safe=safe, hint=COMMAND)
 
     def _rewind(self, restore: Transition) -> None:
@@ -414,7 +414,7 @@ class FromSnapshots:
         problems += [_problem(app.id, partial(self._record_serving, app)) for app in starting]
         problems += [_problem(context.subject, partial(self._see_serving, context)) for context in self._contexts_of_unmoved(apps)]
         if found := [problem for problem in problems if problem]:
-            hint = (Hint(COMMAND, "looks again"), Hint("migrate rollback all --talos-is-off", "goes on without them"))
+            hint = (Hint(COMMAND, "checks again"), Hint("migrate rollback all --talos-is-off", "continues without them"))
             raise NeedsOperator("K3s does not serve all apps yet", why="; ".join(found), safe="The snapshots are kept.", hint=hint)
 
     def _record_serving(self, app: Subject) -> None:

@@ -128,7 +128,7 @@ class JournalCopies:
 
     def problems(self) -> list[str]:
         """Why places lack the latest copy."""
-        return [f"{place} has not taken it ({why})" for place, (_, why) in self._failures.items()]
+        return [f"{place} did not accept it ({why})" for place, (_, why) in self._failures.items()]
 
     def _attempt(self, place: str, write: Callable[[], None]) -> None:
         if place in self._failures and self._clock.monotonic() - self._failures[place][0] <= _PAUSE:
@@ -154,7 +154,7 @@ class JournalCopies:
                 state_files.make_folder(folder)
                 state_files.replace(folder / "key.age", stored.identity)
                 state_files.replace(folder / "copy.age", stored.content)
-            text = f"{CLUSTERS[side]} had a copy of the journal with steps that this one can lack. It is kept in {folder}"
+            text = f"{CLUSTERS[side]} had a copy of the journal with steps that this one may lack. It is kept in {folder}"
             self.say({"event": "note", "text": f"Warning: {text}. See docs/trouble/recovery.md#a-copy-that-was-missed"})
         return secrets
 

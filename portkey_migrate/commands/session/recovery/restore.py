@@ -152,7 +152,7 @@ class Restore:
         for place, why in self._unread.items():
             self._note(f"Warning: {place} was not asked for a newer copy: {why}")
         if not self._stored and any(lease.position > position for lease in self._leases.values()):
-            self._note("Warning: the migration has gone on after this backup. What was done to machines and in tasks since then is not restored")
+            self._note("Warning: the migration has continued since this backup. What was done to nodes and in tasks since then is not restored")
 
     # ---- the places ----
 
@@ -190,7 +190,7 @@ class Restore:
                     return
                 if lease is first:
                     self._refuse_wrong_passphrase(CLUSTERS[side])
-                    self._note(f"{described(lease, CLUSTERS[side])}. Waiting {left:.0f} s, until no request of it can arrive any more")
+                    self._note(f"{described(lease, CLUSTERS[side])}. Waiting {left:.0f} s, until none of its requests can still arrive")
                 self._clock.sleep(min(left + 1, _LOOK_INTERVAL))
                 lease = api.read()
 
@@ -268,7 +268,7 @@ class Restore:
             return
         if newer := self._places_newer_than(self._from_file):
             what = f"{file} is older than the copy {_at(newer[0])}"
-            raise CopyRefused(what, why="The migration has gone on since that backup", hint=f"{RESTORE} {shell_word(file)} --newest")
+            raise CopyRefused(what, why="The migration has continued since that backup", hint=f"{RESTORE} {shell_word(file)} --newest")
 
     def _refuse_other_migration(self, copy: Archive) -> None:
         manifest, connections = copy.manifest, self._connections
@@ -276,15 +276,15 @@ class Restore:
             raise OtherEnvironment(f"the copy is of another environment: {manifest.world}, this command uses {connections.name}")
         if self._has_plan and manifest.plan != connections.plan.name:
             what = f"the copy is of plan {manifest.plan}, and {self.home} has plan {connections.plan.name}"
-            raise Usage(what, why="An empty folder gets the plan of the copy", hint=f"{RESTORE} -C FOLDER")
+            raise Usage(what, why="To restore the plan from the copy, use an empty directory", hint=f"{RESTORE} -C FOLDER")
         for side, kube in self._kubes.items():
             if manifest.clusters.get(side, uid := kube.identity()[0]) != uid:
                 why = f"The copy has pinned kube-system {manifest.clusters[side]}, and context {kube.context.name} has {uid}"
-                raise WrongCluster(f"the {side} is not the cluster of this copy", why=why, hint=f"{RESTORE} --{side}-context NAME")
+                raise WrongCluster(f"the copy is for another {CLUSTERS[side]} cluster", why=why, hint=f"{RESTORE} --{side}-context NAME")
         for side, lease in self._leases.items():
             if lease.journal != manifest.lineage:
                 raise OtherJournal(
-                    "the clusters are migrated with another journal than this copy", why=described(lease, CLUSTERS[side]), hint=RESTORE
+                    "the clusters are being migrated with a different journal than this copy", why=described(lease, CLUSTERS[side]), hint=RESTORE
                 )
 
     def _refuse_silent_talos(self) -> None:
@@ -313,7 +313,7 @@ class Restore:
                     what, why="Credentials are never overwritten", hint=f"mv {shell_word(folder / name)} {shell_word(f'{folder / name}.old')}"
                 )
         if not self._has_plan and "phases" not in {path.partition("/")[0] for path in copy.below(archive.PLAN)}:
-            raise NoPlan("neither this folder nor the copy has a plan", hint=f"{RESTORE} -C FOLDER")
+            raise NoPlan("neither this directory nor the copy has a plan", hint=f"{RESTORE} -C FOLDER")
 
     # ---- writing ----
 

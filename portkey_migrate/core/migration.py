@@ -137,4 +137,4 @@ class NothingBegun(Migration):
         raise Blocked("it is not known here which apps and nodes can move")
 
     def unassigned(self) -> Sequence[str]:
-        raise Blocked("it is not known here what would end with K3s")
+        raise Blocked("it is not known here what would be lost when K3s is decommissioned")

@@ -89,7 +89,7 @@ class _Comparison:
         inventory, then = self.inventory, self.record.states
         new_claims = self.target.new_claims()
         for name in sorted(new_claims):
-            remedy = "Move its files into a claim that the app had before and mount only that, in Git too, or copy them to K3s yourself"
+            remedy = "Move its files into a PVC that the app had before and mount only that, in Git too, or copy them to K3s yourself"
             yield Difference(f"{name} is new on Talos, and its data does not go back", ("target",), remedy)
         for name in sorted({*self.now["source"], *self.now["target"]} - new_claims):
             key = ObjectKey.parse(name)
@@ -173,9 +173,9 @@ class _Comparison:
         elif name in self.inventory.shared or any(key in app.used_by(app.others, key.kind) for app in self.apps):
             obstacle = "others read it too"
         elif then["source"].get(name) != then["target"].get(name):
-            obstacle = "it has differed from that of K3s before"
+            obstacle = "it already differed from the one on K3s"
         elif old.get("immutable") or old.get("type") != new.get("type"):
-            obstacle, remedy = "K3s cannot update it", "Create it anew on K3s first"
+            obstacle, remedy = "K3s cannot update it", "Recreate it on K3s first"
         elif not all(can_i(verb=verb, kind=key.kind, namespace=key.namespace)["allowed"] for verb in ("get", "create", "patch")):
             text, remedy = f"{changed}, but `migrate` may not change it on K3s", f"{SAME_ON_K3S}, or apply `migrate roles`"
             return Difference(text, ("target",), "" if self._is_renewed(key) else remedy, lacks_permission=True)

@@ -128,7 +128,7 @@ def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[
     for claim in assigned.claims:
         if (claim.namespace, claim.name) not in known:
             fix = FileEdit("use a method that moves data", "phases/apps.yaml: method: copy")
-            refuse(app, f"its claim {claim.namespace}/{claim.name} would not move", fix)
+            refuse(app, f"its PVC {claim.namespace}/{claim.name} would not move", fix)
 
 
 def _refuse_folders_with_two_fates(app: App, plan: Plan) -> None:
@@ -136,7 +136,7 @@ def _refuse_folders_with_two_fates(app: App, plan: Plan) -> None:
     for folder in (folder.rstrip("/") for folder in plan.leave_behind.get(HOST_PATHS, ())):
         if folder in app.volumes and folder not in app.leave_behind:
             fix = FileEdit(f"remove {folder} from `leave-behind` in phases/migration.yaml")
-            refuse(app, f"the plan both moves its folder {folder} ({app.where}) and leaves it behind", fix)
+            refuse(app, f"the plan both moves its directory {folder} ({app.where}) and leaves it behind", fix)
 
 
 def _refuse_equal_names(app: App, inventory: AppInventory) -> None:
@@ -150,7 +150,7 @@ def _refuse_twins(app: App, inventory: AppInventory, assignment: Assignment) -> 
     for relay in inventory.relays:
         if twin := twin_of(relay, app.name, assignment):
             other = assignment.places[twin].apps[0]
-            what = f"its Pods have the same selector as {twin} of the app {other}, so their relays would lead to each other"
+            what = f"its Pods have the same selector as {twin} of the app {other}, so their relays would forward to each other"
             refuse(app, what, f"make {app.name} and {other} one app in phases/apps.yaml")
 
 

@@ -53,4 +53,5 @@ def undone(effect: str) -> str:
 
 def end_of_rollbacks(data: str) -> str:
     """When an app with this guarantee about its data can no longer go back with its writes. A copy goes back to a disk that K3s has to have."""
-    return "you upgrade the app, end K3s, or convert a machine with its old data" if data == "copied" else "you upgrade the app or end K3s"
+    with_copies = "you upgrade the app, decommission K3s, or convert a node with its old data"
+    return with_copies if data == "copied" else "you upgrade the app or decommission K3s"

@@ -43,7 +43,7 @@ class Estimate(NamedTuple):
 
     @property
     def basis(self) -> str:
-        return named(self.parts) + (", without your work by hand" if self.needs_hands else "")
+        return named(self.parts) + (", not counting your manual work" if self.needs_hands else "")
 
     def with_trial(self, start_seconds: float) -> Estimate:
         """The estimate with the start of a trial, if that took longer. A shorter one may have lacked data or a workload."""

@@ -22,7 +22,7 @@ class Exposed(NamedTuple):
     name: str
 
     def __str__(self) -> str:
-        return f"{with_large_files(self.name)} in claim {self.claim} on {CLUSTERS[self.side]}"
+        return f"{with_large_files(self.name)} in PVC {self.claim} on {CLUSTERS[self.side]}"
 
 
 def with_large_files(name: str) -> str:

@@ -53,21 +53,21 @@ def address_problems(plan: Plan, node: Node, address: str) -> Iterator[str]:
     facts, settings = plan.target.facts, node.machine
     own = ip_interface(address) if address else None
     vip = facts.get("vip", "")
-    others = {f"the address of {node.name}": str(own.ip) if own else "", "the gateway": settings.gateway, "the name server": settings.nameserver}
-    yield from (f"the virtual address {vip} is {what}" for what, other in others.items() if vip and other == vip)
+    others = {f"the IP address of {node.name}": str(own.ip) if own else "", "the gateway": settings.gateway, "the DNS server": settings.nameserver}
+    yield from (f"the VIP {vip} is {what}" for what, other in others.items() if vip and other == vip)
     for key, default in DEFAULT_NETWORKS.items():
         network = ip_network(facts.get(key, default), strict=False)
         inside = [other for other in dict.fromkeys((*others.values(), vip)) if other and ip_address(other) in network]
         if inside:
-            yield f"the network of {key}, {network}, contains addresses of your own network: {', '.join(inside)}"
+            yield f"the CIDR for {key}, {network}, contains IP addresses of your own network: {', '.join(inside)}"
         elif own is not None and own.network.overlaps(network):
-            yield f"the network of {key}, {network}, overlaps the network {own.network} of {node.name}"
+            yield f"the CIDR for {key}, {network}, overlaps the network {own.network} of {node.name}"
     if own is not None and own.network.num_addresses > 1:
         outside = f"is not in the network {own.network} of {node.name}"
         if settings.gateway and ip_address(settings.gateway) not in own.network:
             yield f"the gateway {settings.gateway} {outside}"
         if vip and node.becomes == "controlplane" and ip_address(vip) not in own.network:
-            yield f"the virtual address {vip} {outside}. Choose one in the LAN of the control plane, and give any other node `becomes: worker`"
+            yield f"the VIP {vip} {outside}. Choose one in the LAN of the control plane, and give any other node `becomes: worker`"
 
 
 def host_name(node: Node) -> str:

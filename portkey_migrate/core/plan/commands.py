@@ -27,7 +27,7 @@ def read(value: Any, doc: Document, loc: Loc, faults: list[Fault], more: tuple[s
                     known = ", ".join(f"{{{one}}}" for one in placeholders)
                     faults.append(doc.fault((*place, n), f"unknown placeholder{did_you_mean(name, placeholders)} (known: {known})", repr(word)))
         if _lacks_limit(words):
-            why = "ansible-playbook needs --limit with the machine; without it, it changes every machine of the inventory"
+            why = "ansible-playbook needs --limit with the node; without it, it changes every host in the inventory"
             faults.append(doc.fault(place, why))
     return tuple(tuple(words) for words, _ in commands)
 

@@ -193,7 +193,7 @@ def first_bytes(path: Path) -> bytes:
 def read(file: str, data: bytes) -> Document:
     """Reads a file from its bytes. Errors are added to `faults` and not raised."""
     if len(data) > _MAX_SIZE:
-        return Document(file, faults=[Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // MIB} MiB, the limit for a file of a plan")])
+        return Document(file, faults=[Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // MIB} MiB, the limit for a plan file")])
     try:
         text = pasted.as_yaml(data.decode("utf-8-sig"))
     except UnicodeDecodeError as error:
@@ -240,7 +240,7 @@ def _syntax_fault(file: str, text: str, error: yaml.YAMLError) -> Fault:
     if re.match(r" *\t", content):
         problem = "the line is indented with a tab; use spaces"
     elif content.lstrip().startswith("```"):
-        problem = "the line is a fence of Markdown; remove it"
+        problem = "the line is a Markdown code fence; remove it"
     elif problem in _WRONG_LEVEL and content.startswith(" ") and not content[: column - 1].strip():
         problem = "the indentation of the line does not fit the lines above it"
     return Fault(file, line, column, "", f"invalid YAML: {problem}")

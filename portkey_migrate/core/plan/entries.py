@@ -65,7 +65,7 @@ def _network(text: str) -> str:
         ip_interface(text)
         if "/" in text:
             return text
-    raise ValueError("should be a network such as 10.44.0.0/16")
+    raise ValueError("should be a CIDR such as 10.44.0.0/16")
 
 
 class RemovedItem:
@@ -133,8 +133,8 @@ Address = Annotated[str, AfterValidator(_address)]
 MacAddress = Annotated[
     str, _matches(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}", "should be a MAC address such as bc:24:11:ad:b2:f3"), AfterValidator(str.lower)
 ]
-VolumeId = Annotated[str, _matches(r"[a-zA-Z][\w.-]*:\S+", "should be a volume id of Proxmox such as local:iso/talos.iso")]
-RelativePath = Annotated[str, _matches(r"(?!/|~)(?!(.*/)?\.\./)\S+", "should be a path inside the folder that holds phases/")]
+VolumeId = Annotated[str, _matches(r"[a-zA-Z][\w.-]*:\S+", "should be a Proxmox volume id such as local:iso/talos.iso")]
+RelativePath = Annotated[str, _matches(r"(?!/|~)(?!(.*/)?\.\./)\S+", "should be a path inside the directory that holds phases/")]
 PathInGit = Annotated[str, _matches(r"(?!/|~)(?!(.*/)?\.\.(/|$))[^\\\x00-\x1f]+", "should be a path inside the repository, such as clusters/talos")]
 CopiedName = Annotated[str, _matches(r"[A-Z][\w.-]+(/[a-z0-9-]*)?/[\w.:-]+", "should be KIND/NAMESPACE/NAME, or KIND/NAME")]
 _PATH_RULE = "should be a path that begins with /"
@@ -178,14 +178,14 @@ class ClusterEntry(Entry):
         str,
         _matches(r"^(pending|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$", "should be the UID of namespace kube-system, or pending"),
     ] = Field("pending", description="UID of the namespace kube-system. Optional. If set, it must match the confirmed cluster.")
-    vip: Address | None = Field(None, description="Address of the API server.")
+    vip: Address | None = Field(None, description="IP address of the API server.")
     pods: Annotated[str, AfterValidator(_network)] | None = None
     services: Annotated[str, AfterValidator(_network)] | None = None
     kubernetes: Text | None = Field(None, description="Version.")
 
     gitops: Annotated[Name, _ANY_CASE] = Field("argocd", description="The GitOps engine that deploys the apps.")
     ingress: Annotated[Name, _ANY_CASE] = Field("ingress-nginx", description="The ingress controller that the users reach.")
-    argocd_namespace: Name = Field(PlatformNames.argocd_namespace, description="The namespace of the Applications of Argo CD.")
+    argocd_namespace: Name = Field(PlatformNames.argocd_namespace, description="The namespace of the Argo CD Applications.")
     ingress_service: NamespacedName = Field(PlatformNames.ingress_service, description="The Service of the ingress, as NAMESPACE/NAME.")
     volumes: Text | None = Field(None, description="Has no effect: each volume has its own way.", json_schema_extra={"deprecated": True})
 
@@ -206,11 +206,11 @@ class SourceEntry(ClusterEntry):
         None, description="Time zone of K3s. CronJobs and Pods that follow it keep it on Talos.", examples=["Europe/Berlin"]
     )
     vms: dict[NodeName, Annotated[int, Field(ge=100)]] = Field(
-        default_factory=dict, description="VM ids in Proxmox VE of the machines of K3s that are not converted. They need a snapshot like the `nodes`."
+        default_factory=dict, description="VM ids in Proxmox VE of the K3s nodes that are not converted. They need a snapshot like the `nodes`."
     )
     global_secrets: list[Name] = Field(list(PlatformNames.global_secrets), description="The namespaces whose Secrets `seed-global-secrets` copies.")
     secret_generators: list[Name] = Field(
-        list(PlatformNames.secret_generators), description="How the names of Jobs begin that generate passwords. They block apps with data."
+        list(PlatformNames.secret_generators), description="Name prefixes of Jobs that generate passwords. They block apps with data."
     )
 
 
@@ -224,18 +224,18 @@ class MachineEntry(Entry):
     gateway: Address | None = None
     nameserver: Address | None = None
     bridge: Name | None = Field(None, description="Network bridge in Proxmox VE for a new VM. Default: `vmbr0`.")
-    vlan: Annotated[int, Field(ge=1, le=4094, description="VLAN tag of the network card of a new VM")] | None = None
-    patches: list[RelativePath] | None = Field(None, description="Patches for the machine configuration, relative to the folder of `phases/`.")
+    vlan: Annotated[int, Field(ge=1, le=4094, description="VLAN tag of the network interface of a new VM")] | None = None
+    patches: list[RelativePath] | None = Field(None, description="Patches for the machine configuration, relative to the parent of `phases/`.")
 
 
 class TargetEntry(ClusterEntry):
     kind: Annotated[Literal["talos"], _ANY_CASE]
     talos: Text | None = Field(None, description="Version.")
     takes_over_vip: Address | None = Field(
-        None, description="The virtual address of the API of K3s. `migrate finish` adds it to the control planes, which keep `vip`."
+        None, description="The VIP of the K3s API. `migrate finish` adds it to the control planes, which keep `vip`."
     )
-    machines: MachineEntry = Field(MachineEntry.model_construct(), description="Settings of all Talos machines. A node can override each one.")
-    git_folder: PathInGit | None = Field(None, description="Talos' own folder in your Git repository. Default: `talos`, beside the folder of K3s.")
+    machines: MachineEntry = Field(MachineEntry.model_construct(), description="Settings for all Talos nodes. A node can override each one.")
+    git_folder: PathInGit | None = Field(None, description="The Talos directory in your Git repository. Default: `talos`, beside the K3s directory.")
 
 
 class NewNode(Entry):
@@ -253,17 +253,17 @@ class NodeEntry(MachineEntry):
     vm: Annotated[int, Field(ge=100, description="VM id in Proxmox VE")] | None = None
     mac: MacAddress | None = Field(None, description="MAC address by which a machine without `vm` is recognized.")
     board: Annotated[Text, Field(json_schema_extra={"enum": list(BOARDS)}), _ANY_CASE] | None = Field(
-        None, description="Talos' overlay for a single-board computer. You write Talos to a new card, and swap it for that of K3s."
+        None, description="Talos' overlay for a single-board computer. You write Talos to a new SD card, and swap it for the K3s card."
     )
     becomes: Annotated[Literal["controlplane", "worker"], _ANY_CASE]
-    agent: bool = Field(default=False, description="It is an agent of K3s, so `migrate lint` does not count it as a member of etcd.")
+    agent: bool = Field(default=False, description="It is a K3s agent, so `migrate lint` does not count it as a member of etcd.")
     new: NewNode | None = None
     install_disk: Annotated[str, _matches(r"/dev/\S+", "should be a disk such as /dev/nvme1n1")] | None = Field(
         None, description="Disk for Talos, as the old system names it. Required if a machine without `vm` has more than one."
     )
     config: RelativePath | None = Field(None, description="Your own machine configuration. `migrate` applies it as it is.")
     accept_waiting: list[Name] = Field(
-        default_factory=list, description="Apps that may be down from the drain of this node until another one has room for them."
+        default_factory=list, description="Apps that may be down from the drain of this node until another one has capacity for them."
     )
     restart_any_time: list[Name] = Field(default_factory=list, description="Apps that the drain of this node may restart outside their `window`.")
 
@@ -277,9 +277,9 @@ class AllAtOnceEntry(Entry):
 
     outage: Duration = Field(28_800.0, description="Limit for the downtime of all apps together.")
     window: OutageWindow | None = Field(None, description="When the downtime may begin.")
-    exports: Annotated[Text, _matches(r"rest:https?://\S+|[~/]\S*", "should be rest:http://HOST:PORT/NAME, or a folder")] = Field(
-        description="A restic repository that no machine of K3s holds. Its objects and the files that Talos cannot reach are exported to it. "
-        "A folder of your machine is enough if all files are on Ceph or NFS.",
+    exports: Annotated[Text, _matches(r"rest:https?://\S+|[~/]\S*", "should be rest:http://HOST:PORT/NAME, or a directory")] = Field(
+        description="A restic repository that is not on a K3s node. The K3s objects and the files that Talos cannot reach are exported to it. "
+        "A directory on your computer is enough if all files are on Ceph or NFS.",
         examples=["rest:http://192.168.1.5:8000/home"],
     )
 
@@ -295,15 +295,15 @@ PodFolder = Annotated[str, _matches(r"[-a-z0-9]+/[-.a-z0-9]+:/.*", "should be NA
 class LeaveBehindEntry(Entry):
     """What does not move on purpose. Its data may be lost when the machines of K3s get Talos."""
 
-    claims: list[NamespacedName] = Field(default_factory=list, description="PersistentVolumeClaims, each as NAMESPACE/NAME.")
-    volumes: list[Text] = Field(default_factory=list, description="PersistentVolumes that have no claim.")
+    claims: list[NamespacedName] = Field(default_factory=list, description="PVCs, each as NAMESPACE/NAME.")
+    volumes: list[Text] = Field(default_factory=list, description="PVs that have no PVC.")
     host_paths: list[Annotated[str, _matches(r"/.*", _PATH_RULE)]] = Field(
-        default_factory=list, description="Folders and files that Pods mount with `hostPath`."
+        default_factory=list, description="Directories and files that Pods mount with `hostPath`."
     )
-    nfs: list[NfsFolder] = Field(default_factory=list, description="Folders that a machine serves with NFS, each as SERVER:/PATH.")
-    ceph: list[Name] = Field(default_factory=list, description="Namespaces in which Rook runs the OSDs and monitors of Ceph.")
+    nfs: list[NfsFolder] = Field(default_factory=list, description="Directories that a node serves over NFS, each as SERVER:/PATH.")
+    ceph: list[Name] = Field(default_factory=list, description="Namespaces in which Rook runs Ceph's OSDs and monitors.")
     objects: list[ObjectName] = Field(default_factory=list, description="Workloads, routes and other objects, each as KIND/NAMESPACE/NAME.")
-    pod_files: list[PodFolder] = Field(default_factory=list, description="Files that may end with their Pod, each as NAMESPACE/WORKLOAD:/PATH.")
+    pod_files: list[PodFolder] = Field(default_factory=list, description="Files that may be lost with their Pod, as NAMESPACE/WORKLOAD:/PATH.")
 
 
 ImageName = Annotated[str, _matches(r"[a-zA-Z0-9][-\w./:@]*", "should be an image, such as registry.example/library/python:3.13-slim")]
@@ -349,21 +349,21 @@ class MigrationFile(Entry):
     source: SourceEntry
     target: TargetEntry
     etcd_snapshots: Text | None = Field(
-        None, description="Folder on this machine for snapshots of both clusters' etcd. It also contains the server token of K3s, a secret."
+        None, description="Directory on this computer for etcd snapshots of both clusters. It also contains the K3s server token, a secret."
     )
-    database_dumps: Text | None = Field(None, description="Folder on this machine for dumps of the databases of apps.")
+    database_dumps: Text | None = Field(None, description="Directory on this computer for the apps' database dumps.")
     helper_images: HelperImagesEntry = Field(HelperImagesEntry(), description="Other images for the Pods of `migrate`.")
     all_at_once: AllAtOnceEntry | None = Field(
-        None, description="Stops everything, converts all machines, and starts everything on Talos. Without it, apps and machines move one by one."
+        None, description="Stops everything, converts all nodes, and starts everything on Talos. Without it, the plan is a rolling migration."
     )
     nodes: dict[NodeName, NodeEntry] = Field(default_factory=dict)
-    node_names: dict[NodeName, NodeName] = Field(default_factory=dict, description="For a node of K3s: the node of Talos that stands for it.")
-    leave_behind: LeaveBehindEntry = Field(LeaveBehindEntry(), description="Data that may be lost when the machines get Talos.")
+    node_names: dict[NodeName, NodeName] = Field(default_factory=dict, description="For a K3s node: the Talos node that stands in for it.")
+    leave_behind: LeaveBehindEntry = Field(LeaveBehindEntry(), description="Data that may be lost when the nodes get Talos.")
     components: dict[Name, Annotated[Literal["carry", "leave"], _ANY_CASE]] = Field(
         default_factory=dict, description="For a component of K3s: whether the tasks that name it in `component` are part of the plan."
     )
     return_volumes: bool = Field(
-        default=True, description="Whether the tasks that take volumes to another machine of Talos are part of the plan. Each is a short downtime."
+        default=True, description="Whether the tasks that move volumes to another Talos node are part of the plan. Each is a short downtime."
     )
     copy_kinds: list[KindName] = Field(
         default_factory=list,
@@ -377,7 +377,7 @@ class MigrationFile(Entry):
     connection_wait: Annotated[Duration, AfterValidator(_connection_wait)] = Field(
         DEFAULT_WAIT, description="How long a new connection through a relay waits for an app that is down or busy: 1s to 10m. Default: 30s."
     )
-    edition: int = Field(1, ge=1, description="The edition of the checks for which the plan was written. Later checks only warn of a loss.")
+    edition: int = Field(1, ge=1, description="The edition of the checks for which the plan was written. Newer checks warn instead of blocking.")
     accept_losses: list[AcceptedLoss] | None = Field(
         None,
         description="The losses and risks that may not block a move, as refusals print them. A line without an object covers all objects.",
@@ -386,11 +386,11 @@ class MigrationFile(Entry):
     notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)}), _ANY_CASE]], Field(min_length=1)]] = (
         Field(
             default_factory=dict,
-            description="Channels, each with the messages that it gets. Their addresses are in your own settings, not in the plan.",
+            description="Channels, each with the messages that it gets. Their URLs are in your own settings, not in the plan.",
         )
     )
     not_copied: dict[Text, list[Text]] = Field(
-        default_factory=dict, description="Your objects beside the platform that no task copies, by the reason. `migrate finish` repeats them."
+        default_factory=dict, description="Your objects beside the platform that no task copies, by reason. `migrate finish` repeats them."
     )
     doubts: list[Text] = Field(default_factory=list, description="Open questions. `migrate lint` repeats each one until you delete its line.")
 
@@ -403,7 +403,7 @@ class AtOnce(Entry):
 Trial = Annotated[Literal["run", "accept-failure", "skip"], _ANY_CASE]
 _TRIAL = (
     "`run`: the app is tried on Talos before its downtime, and a failure stops its move. `accept-failure`: it moves all the same. "
-    "If everything moves at once, only `migrate try app NAME` starts a trial."
+    "In an all-at-once migration, only `migrate try app NAME` starts a trial."
 )
 
 
@@ -448,7 +448,7 @@ class SelectorEntry(Entry):
     )
 
 
-VolumeName = Annotated[str, _matches(r"/.+|[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/CLAIM, or the /FOLDER of a node")]
+VolumeName = Annotated[str, _matches(r"/.+|[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/PVC, or a /DIRECTORY on a node")]
 Way = Annotated[Literal["rebind", "remount", "copy", "disk"], _ANY_CASE]
 
 
@@ -456,9 +456,9 @@ class VolumeEntry(Entry):
     """How one volume of an app moves. A single word is its way."""
 
     way: Way | None = Field(None, description="`rebind` for Ceph, `remount` for a share, `disk` for a data disk, or `copy`. Default: by the method.")
-    storage_class: Text | None = Field(None, description="The StorageClass of its copy on Talos. Default: the same name, else the default class.")
+    storage_class: Text | None = Field(None, description="The StorageClass of its copy on Talos. Default: the same name, else the default one.")
     size: Annotated[str, _matches(r"[1-9]\d*(Mi|Gi|Ti|M|G|T)", "should be a size such as 20Gi")] | None = Field(
-        None, description="The size of its copy on Talos. Default: that of the claim, and 10Gi for the folder of a node."
+        None, description="The size of its copy on Talos. Default: that of the PVC, and 10Gi for a directory on a node."
     )
 
 
@@ -476,8 +476,8 @@ class DatabaseEntry(Entry):
 
     engine: DatabaseEngine | None = Field(None, description="`mariadb` is also MySQL. `none`: it is no database. Default: by its image.")
     user: Text | None = Field(None, description="A user who may read all databases. Default: as the environment of the container says.")
-    password_variable: Annotated[str, _matches(r"[A-Za-z_][A-Za-z0-9_]*", "should be the name of a variable")] | None = Field(
-        None, description="The variable of the container that has the password."
+    password_variable: Annotated[str, _matches(r"[A-Za-z_][A-Za-z0-9_]*", "should be the name of an environment variable")] | None = Field(
+        None, description="The container's environment variable with the password."
     )
     password_file: Path | None = Field(None, description="The file in the container that has the password.")
     port: Annotated[int, Field(ge=1, le=65535)] | None = None
@@ -498,7 +498,7 @@ class AfterStartEntry(Entry):
     """What you do for each Pod of a workload after its start."""
 
     workload: Annotated[str, _matches(r"[a-z0-9.-]+", "should be the name of a workload")]
-    ask: Text = Field(description="The question whether you have done it.")
+    ask: Text = Field(description="The question that asks whether you have done it.")
     container: Name | None = Field(None, description="The container that has to run for it. Default: the first one.")
     command: list[Text] = Field(default_factory=list, description="What you run in that container, as a list of words. `migrate` only prints it.")
     until: Annotated[Literal["answered", "ready"], _ANY_CASE] = Field(
@@ -524,7 +524,7 @@ class AppEntry(Entry):
         description="Path that shows whether the app works. It has to answer on Talos as it does on K3s. For several hosts: a path for the first "
         "part of each name. null: the app does not speak HTTP.",
     )
-    usb: UsbEntry | None = Field(None, description="A USB device that the app needs on Talos, for a VM of Proxmox VE.")
+    usb: UsbEntry | None = Field(None, description="A USB device that the app needs on Talos, for a Proxmox VE VM.")
     while_stopped: dict[Annotated[Literal["talos", "k3s"], _ANY_CASE], Text] = Field(
         default_factory=dict,
         description="A question about something that you do while the app is stopped, such as plugging in a device.",
@@ -532,13 +532,13 @@ class AppEntry(Entry):
     after_start: list[AfterStartEntry] | None = Field(
         None, description="Questions about what you do after each start, such as unsealing Vault. `[]`: the app needs nobody."
     )
-    snapshot: SnapshotEntry | None = Field(None, description="How to take a snapshot of the app's NFS folders, while nobody writes to them.")
+    snapshot: SnapshotEntry | None = Field(None, description="How to take a snapshot of the app's NFS directories, while nobody writes to them.")
     databases: dict[DatabaseName, DatabaseOrEngine] = Field(
         default_factory=dict, description="Corrections for its database servers, by WORKLOAD or WORKLOAD/CONTAINER."
     )
     stop: dict[OperatorKind, Annotated[dict[FieldPath, bool | int | str], Field(min_length=1)]] = Field(
         default_factory=dict,
-        description="For each kind of an operator: the fields with which the operator ends all Pods of an object.",
+        description="For each kind of an operator: the fields with which the operator stops all Pods of an object.",
         examples=[{"Dragonfly.dragonflydb.io": {"spec.replicas": 0}}],
     )
     count: dict[Text, CountEntry] = Field(
@@ -547,33 +547,33 @@ class AppEntry(Entry):
     )
     leave_behind: list[FolderOrObject] = Field(
         default_factory=list,
-        description="What the app does not need on Talos: folders of K3s' nodes (`hostPath`), and objects as KIND/NAMESPACE/NAME.",
+        description="What the app does not need on Talos: directories on K3s nodes (`hostPath`), and objects as KIND/NAMESPACE/NAME.",
     )
     volumes: dict[VolumeName, Annotated[VolumeEntry, _short_for("way", Way | VolumeEntry)]] = Field(
-        default_factory=dict, description="Settings for single volumes, by NAMESPACE/CLAIM or by the folder that a Pod mounts with `hostPath`."
+        default_factory=dict, description="Settings for single volumes, by NAMESPACE/PVC or by the directory that a Pod mounts with `hostPath`."
     )
     data_on: dict[NodeName, Annotated[Literal["disk", "card"], _ANY_CASE]] = Field(
-        default_factory=dict, description="The machines of K3s that have its local data, each with what stores it. Only `migrate plan` reads this."
+        default_factory=dict, description="The K3s nodes that have its local data, each with what stores it. Only `migrate plan` reads this."
     )
     keep_replaced_in: Name | None = Field(
-        None, description="A claim on K3s, in the namespace of the volumes, for what a copy back replaces. Default: a new claim for each volume."
+        None, description="A PVC on K3s, in the namespace of the volumes, for what a copy back replaces. Default: a new PVC for each volume."
     )
     in_memory: dict[Annotated[str, _matches(r"[a-z0-9.-]+", "should be the name of a workload")], Annotated[Literal["cache", "data"], _ANY_CASE]] = (
         Field(
             default_factory=dict,
-            description="For each workload whose Redis or Valkey saves to no claim. `cache`: its keys may end. `data`: they may not.",
+            description="For each workload whose Redis or Valkey saves to no PVC. `cache`: its keys may be lost. `data`: they may not.",
         )
     )
-    accept_lost_acls: bool = Field(default=False, description="Copy the files also to a volume of Talos that cannot store their ACLs.")
+    accept_lost_acls: bool = Field(default=False, description="Copy the files even to a Talos volume that cannot store their ACLs.")
     concurrent_shares: list[NfsFolder] = Field(
         default_factory=list, description="Shares to which other workloads write too, each as SERVER:/PATH. They go on writing while the app moves."
     )
-    installed: bool = Field(default=False, description="The target has the app already, stopped. `migrate` only stops it on K3s and starts it there.")
+    installed: bool = Field(default=False, description="Talos already has the app, stopped. `migrate` only stops it on K3s and starts it there.")
     called: bool = Field(default=True, description="Whether other apps may call it. If not, Talos gets no relay for it before its own move.")
     window: OutageWindow | None = Field(None, description="When a downtime may begin.")
     tell: Text | None = Field(None, description="What users of the app should know.")
     silent_node: Annotated[Literal["ask", "blocklist"], _ANY_CASE] = Field(
-        "ask", description="What to do if the source's node does not answer: ask the operator, or block its access to Ceph after 20 seconds."
+        "ask", description="What to do if the K3s node does not answer: ask the operator, or block its access to Ceph after 20 seconds."
     )
     needs: Needs = Field(default_factory=dict)
 
@@ -590,7 +590,7 @@ class DestinationEntry(Entry):
 
     app: Name
     to: NodeName
-    cluster: Annotated[Literal["k3s", "talos"], _ANY_CASE] = Field(description="The cluster that has the app and both machines.")
+    cluster: Annotated[Literal["k3s", "talos"], _ANY_CASE] = Field(description="The cluster that has the app and both nodes.")
     claims: list[NamespacedName] = Field(default_factory=list, description="Default: all local volumes of the app.")
 
 
@@ -608,9 +608,9 @@ class ItemEntry(Entry):
     timeout: Duration | None = Field(None, description="Limit for the commands in `run`, and again for `done` after them. Default: 10m.")
     undo: Commands | None = Field(None, description="Command for a rollback. Without it, a rollback leaves in place what `run` has installed.")
     component: Name | None = Field(None, description="The task is part of the plan only if `components` in migration.yaml carries this one.")
-    overrides: dict[str, Any] | None = Field(None, description="Values for the `helm upgrade` in `run`, by path. `null` takes out the value of K3s.")
-    copies: list[CopiedName] | None = Field(None, description="Makes the task copy these objects of K3s: KIND/NAMESPACE/NAME, or KIND/NAME.")
-    volumes: DestinationEntry | None = Field(None, description="Makes the task take the local volumes of an app to another machine of its cluster.")
+    overrides: dict[str, Any] | None = Field(None, description="Values for the `helm upgrade` in `run`, by path. `null` removes the K3s value.")
+    copies: list[CopiedName] | None = Field(None, description="Makes the task copy these K3s objects: KIND/NAMESPACE/NAME, or KIND/NAME.")
+    volumes: DestinationEntry | None = Field(None, description="Makes the task move the local volumes of an app to another node of its cluster.")
     needs: Needs = Field(default_factory=dict)
 
 

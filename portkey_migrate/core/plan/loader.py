@@ -80,7 +80,7 @@ def load(folder: Path, names: Names) -> Plan:
     folder = folder.absolute()
     phases = folder / "phases"
     if not phases.is_dir():
-        raise NoPlan("no plan found", why=f"{folder} contains no folder phases/", hint="migrate init")
+        raise NoPlan("no plan found", why=f"{folder} contains no directory phases/", hint="migrate init")
     loader = _Loader(folder, names)
     collecting = gc.isenabled()
     gc.disable()  # loading creates many objects and no garbage; the collector took a third of the time
@@ -125,7 +125,7 @@ class _Loader:
     def load(self) -> Plan | None:
         phases = self.folder / "phases"
         for path in home.unexpected_files(phases):
-            what = "is not a file of a plan; use migration.yaml, apps.yaml, or N-name.yaml (lower case) for a phase"
+            what = "is not a plan file; use migration.yaml, apps.yaml, or N-name.yaml (lower case) for a phase"
             self.faults.append(Fault(f"phases/{path.name}", 1, 1, "", what))
         migration_document = self._read(home.shared_file(phases, "migration"))
         apps_document = self._read(home.shared_file(phases, "apps"))
@@ -238,7 +238,7 @@ class _Loader:
 
     def _check_node(self, name: str, entry: NodeEntry, doc: Document) -> None:
         if entry.vm is None and entry.new is not None:
-            self.faults.append(doc.fault(("nodes", name, "new"), "a new machine needs vm, the id of the VM that `migrate` creates"))
+            self.faults.append(doc.fault(("nodes", name, "new"), "a new node needs vm, the id of the VM that `migrate` creates"))
         elif entry.vm is None and entry.mac is None and not {"vm", "mac"} & doc.value["nodes"][name].keys():  # the others are reported already
             self.faults.append(doc.fault(("nodes", name), "needs vm (its id in Proxmox VE) or mac"))
         if entry.board is not None:

@@ -92,7 +92,7 @@ def _each_cluster_has_its_own_vip(plan: Plan) -> Iterator[Found]:
     """With the same address, requests would reach one cluster or the other (facts/talos#an-address-of-its-own)."""
     vip = plan.target.facts.get("vip")
     if vip and vip == plan.source.facts.get("vip"):
-        yield _place(plan, "target.vip"), "", f"source and target have the same address {vip}; give the target its own"
+        yield _place(plan, "target.vip"), "", f"K3s and Talos have the same VIP {vip}; give Talos its own"
 
 
 def _settings_fit_talos(plan: Plan) -> Iterator[Found]:
@@ -109,7 +109,7 @@ def _talos_keeps_volumes_mounted(plan: Plan) -> Iterator[Found]:
 def _addresses_differ(plan: Plan) -> Iterator[Found]:
     seen: dict[object, str] = {}
     for node in plan.nodes.values():
-        for what, value in (("VM id", node.vm), ("address", (node.new or {}).get("ip"))):
+        for what, value in (("VM id", node.vm), ("IP address", (node.new or {}).get("ip"))):
             other = seen.setdefault((what, value), node.name) if value else node.name
             if other != node.name:
                 yield node.where, "", f"{node.name} and {other} have the same {what}: {value}"

@@ -79,7 +79,7 @@ class AttendedStarts:
 
 def _restart_has_ended(occasion: Occasion) -> CheckResult:
     names = [attended.member.name for attended in occasion.workloads if occasion.is_restarting(attended)]
-    return not_yet(f"{listed(names)} will need you, but does not run yet", None, "Pods to start") if names else ok()
+    return not_yet(f"{listed(names)} will need you, but is not running yet", None, "Pods to start") if names else ok()
 
 
 @dataclass

@@ -46,7 +46,7 @@ class _Start(NamedTuple):
     foresees=True,
 )
 def images_fit_the_machines(context: Context) -> CheckResult:
-    """In a home with several architectures, a move or a drain can start a Pod only on a machine for which its images are built.
+    """In a cluster with several CPU architectures, a move or a drain can start a Pod only on a node for which its images are built.
 
     In any home, a drain warns of the images that were imported to its machine.
     """
@@ -54,12 +54,12 @@ def images_fit_the_machines(context: Context) -> CheckResult:
     on_talos = talos_nodes(context) if context.node is None else ()
     architectures = architectures_in(context.list("source", "Node"), on_talos)
     if len(architectures) <= 1:
-        return worst_of(results, skip("all machines have the same architecture", cluster="both"))
+        return worst_of(results, skip("all nodes have the same CPU architecture", cluster="both"))
     starts = [*(_of_app(context) if context.node is None else _of_drain(context, context.node.name))]
     builds = read_builds(context, read_assignment(context, context.app), [start.workload for start in starts], on_talos)
     results += [result for start in starts if (result := _wrong_machine(context, start, builds, architectures) or _doubt(start, builds))]
     results += _databases_of_32_bits(context) if context.node is None else ()
-    return worst_of(results, ok("each image is built for the machines that can get its Pod", cluster="both"))
+    return worst_of(results, ok("each image is built for the nodes that can run its Pod", cluster="both"))
 
 
 def _of_app(context: Context) -> Iterator[_Start]:
@@ -95,7 +95,7 @@ def _imported_images(context: Context, machine: str) -> Iterator[CheckResult]:
         if pod["metadata"]["namespace"] != "kube-system":
             images.update(images_from_the_disk(pod))
     if images:
-        what = f"{machine} has not pulled {listed(sorted(images))} from a registry, so no other machine may be able to start these Pods"
+        what = f"{machine} has not pulled {listed(sorted(images))} from a registry, so other nodes may be unable to start these Pods"
         fix = "first push each image to a registry outside K3s, and let its workload pull it from there. Talos needs that too"
         yield warn(what, fix, cluster="source", **{FOR_THE_QUESTION: f"{what}."})
 
@@ -113,9 +113,9 @@ def _wrong_machine(context: Context, start: _Start, builds: Mapping[str, Builds]
         what += f", and {workload} could start on {listed([ObjectMeta(node).name for node in wrong])}"
         fix = _select(context, start.workload, fitting)
     else:
-        what += f", so Talos has no machine for {workload}"
+        what += f", so Talos has no node for {workload}"
         possible = " or ".join(name for name in fitting if name != ARM_32)
-        machine = f"first give Talos a machine with {possible}, or " if possible else ""
+        machine = f"first give Talos a node with {possible}, or " if possible else ""
         fix = [Fix(f"{machine}give {workload} an image that is also built for {architecture_of(wrong[0])}")]
     if context.node is None and context.can_ask_talos and context.exists(start.workload.ref("target")):
         fix.append(Fix("after a change to the workload, remove the copy that Talos has", back_to_planned(context.subject)))
@@ -129,7 +129,7 @@ def _select(context: Context, workload: ObjectKey, architectures: Sequence[str])
     else:
         terms = [{"matchExpressions": [{"key": ARCHITECTURE, "operator": "In", "values": architectures}]}]
         lines = patch_lines({"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}}})
-    advice = f"add to the spec of the Pods of {workload.kind} {workload.name}, which restarts them:"
+    advice = f"add this to the Pod spec of {workload.kind} {workload.name}, which restarts them:"
     if read_assignment(context, context.app).deployers.source_of(workload):
         return [FileEdit(f"in Git, {advice}"), *lines]
     edit = kubectl_lines(context, "source", ["-n", workload.namespace, "edit", workload.kind.lower(), workload.name])

@@ -42,7 +42,7 @@ _OF_STORAGE = ("PersistentVolume", "StorageClass", "VolumeAttachment", "Job")
 _OF_DRAINED_NODES = ("Node", "Pod", "PodDisruptionBudget", "PersistentVolume", "Deployment", "StatefulSet", "DaemonSet", "CronJob")
 _OF_K3S_SERVERS = ("Ingress", "EndpointSlice", "Service", "PersistentVolumeClaim")
 _SCALED = ("Deployment", "StatefulSet")
-_NOT_MEASURED = "data that would end with a Pod is not found"
+_NOT_MEASURED = "data that would be lost with a Pod is not detected"
 APPLY_ROLES = "apply the roles that `migrate roles` prints"
 
 
@@ -100,7 +100,7 @@ def optional_permissions(context: Context) -> list[Permission]:
     if context.node is not None:
         return [
             Permission("list", "source", "Replica", without_it="no node can be converted if K3s has Longhorn"),
-            Permission("list", "target", "Replica", without_it="each Longhorn volume of Talos counts as degraded"),
+            Permission("list", "target", "Replica", without_it="every Longhorn volume on Talos counts as degraded"),
         ]
     places = [(side, namespace) for side in SIDES for namespace in inventory_of(context).namespaces]
     events = [Permission("list", side, "Event", namespace, without_it="messages about Pods do not include events") for side, namespace in places]

@@ -78,7 +78,7 @@ def parent_applications_tolerate_a_pause(context: Context) -> CheckResult:
 
 @check(for_tasks=True, scenario="source-not-frozen", sources="facts/argo-cd#frozen-revision")
 def source_is_frozen(context: Context) -> CheckResult:
-    """The source follows a Git revision of its own, so that commits for the target do not change K3s."""
+    """K3s follows a Git revision of its own, so that commits for Talos do not change K3s."""
     on_target = {(repo, revision) for _, repo, revision in _followed(context, "target")} if context.has_target else set()
     on_source = list(_followed(context, "source"))
     unfrozen = [(what, revision) for what, repo, revision in on_source if (repo, revision) in on_target or revision in _MOVES or "*" in revision]
@@ -95,10 +95,10 @@ def source_is_frozen(context: Context) -> CheckResult:
         fix += _lines(*((f"# source: {kind} {name}", *_FROZEN[kind]) for name in names[kind]))
         counted = " and ".join(count(len(found), kind) for kind, found in names.items())
         moving = ", ".join(revision or "HEAD" for revision in values["value"])
-        return block(f"{counted} on the source follow {moving}, so a commit for the target also changes the source", fix, **values)
+        return block(f"{counted} on K3s follow {moving}, so a commit for Talos also changes K3s", fix, **values)
     if not on_source:
-        return warn("no Application on the source follows Git", cluster="source")
-    return ok(f"the source follows {', '.join(sorted({revision for *_, revision in on_source}))}", **values)
+        return warn("no Application on K3s follows Git", cluster="source")
+    return ok(f"K3s follows {', '.join(sorted({revision for *_, revision in on_source}))}", **values)
 
 
 def _followed(context: Context, side: str) -> Iterator[tuple[tuple[str, str], str, str]]:
@@ -117,9 +117,9 @@ def _followed(context: Context, side: str) -> Iterator[tuple[tuple[str, str], st
 
 @check(for_tasks=True, scenario="target-follows-everything", reads=("target",), sources="facts/argo-cd#a-second-argo-cd-on-one-repository")
 def target_follows_an_allow_list(context: Context) -> CheckResult:
-    """On the target only listed apps have an Application, and automated sync is off for every app of the plan."""
+    """On Talos, only listed apps have an Application, and automated sync is off for every app of the plan."""
     if not context.has_target:
-        return skip("the target does not exist yet, so it follows nothing", cluster="target")
+        return skip("Talos does not exist yet, so it follows nothing", cluster="target")
     apps, problems, fixes = _apps(context.plan), [], []
     applications = {ObjectMeta(application).name: application for application in objects(context, "target", "Application")}
     for application_set in objects(context, "target", "ApplicationSet"):
@@ -145,7 +145,7 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
     if automated_apps:
         for name in automated_apps:
             fixes += pause_command(context, name)
-        return block(f"automated sync is on for apps of the plan on the target: {', '.join(automated_apps)}", fixes, **values)
+        return block(f"automated sync is on for apps of the plan on Talos: {', '.join(automated_apps)}", fixes, **values)
     return ok(f"automated sync is off for all apps of the plan ({count(len(applications), 'Application')} checked)", **values)
 
 
@@ -160,7 +160,7 @@ def _made_by(context: Context, set_: str, on_target: Mapping[str, Mapping[str, A
 
 @check(for_tasks=True, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention", settled_by=("commit",))
 def retain_is_rendered(context: Context) -> CheckResult:
-    """Every ReplicationSource of the source keeps at least three backups. Without `retain`, restic keeps only the last one."""
+    """Every ReplicationSource on K3s keeps at least three backups. Without `retain`, restic keeps only the last one."""
     sources = [source for source in context.list("source", "ReplicationSource") if uses_restic(source)]
     few = [source for source in sources if not keeps_enough(source, context.now()).passes]
     values = {"value": len(few), "threshold": 0, "cluster": "source"}
@@ -169,13 +169,13 @@ def retain_is_rendered(context: Context) -> CheckResult:
         fix = _lines(*((f"# source: ReplicationSource {name}", "spec:", '  restic: {retain: {last: "3", daily: 7, weekly: 4}}') for name in names))
         return block(f"restic keeps fewer than {KEEPS} backups of {', '.join(names)}", fix, **values)
     if not sources:
-        return warn("nothing on the source is backed up by VolSync", cluster="source")
+        return warn("nothing on K3s is backed up by VolSync", cluster="source")
     return ok(f"{len(sources)} of {len(sources)} ReplicationSources keep at least {KEEPS} backups", **values)
 
 
 @check(for_tasks=True, scenario="claim-prunable", sources="facts/argo-cd#cascading-deletion")
 def claims_are_never_pruned(context: Context) -> CheckResult:
-    """Argo CD does not delete a claim with its Application: each claim has Prune=false and Delete=false."""
+    """Argo CD does not delete a PVC with its Application: each PVC has Prune=false and Delete=false."""
     checked, unprotected = 0, []
     for side in context.sides:
         rendered = {
@@ -197,9 +197,9 @@ def claims_are_never_pruned(context: Context) -> CheckResult:
         required = f"  annotations: {{{_OPTIONS}: 'Prune=false,Delete=false'}}"
         fix = _lines(*((f"# {side}: PersistentVolumeClaim {name}", "metadata:", required) for side, name in unprotected))
         return block(
-            f"Argo CD deletes these claims with their Application: {', '.join(f'{name} ({side})' for side, name in unprotected)}", fix, **values
+            f"Argo CD deletes these PVCs with their Application: {', '.join(f'{name} ({side})' for side, name in unprotected)}", fix, **values
         )
-    return ok(f"{checked} of {checked} claims have Prune=false and Delete=false", **values)
+    return ok(f"{checked} of {checked} PVCs have Prune=false and Delete=false", **values)
 
 
 # ---- images ----
@@ -207,7 +207,7 @@ def claims_are_never_pruned(context: Context) -> CheckResult:
 
 @check(for_tasks=True, scenario="image-by-tag", reads=("source",), sources="facts/kubernetes#image-pulls")
 def images_are_by_digest(context: Context) -> CheckResult:
-    """Every image of the plan's apps is pinned by digest. A tag can name another version when the target starts it."""
+    """Every image of the plan's apps is pinned by digest. A tag can point to another version by the time Talos starts it."""
     # Apps with the method `singleton` have no data, so their versions can differ.
     apps, all_, without_digest, runs = _apps(context.plan, but="singleton"), 0, [], _running(context)
     for kind in ("Deployment", "StatefulSet"):

@@ -27,7 +27,7 @@ def rollback_is_possible(context: Context) -> CheckResult:
     names = {node["metadata"]["name"] for node in nodes}
     schedulable = [node for node in nodes if is_node_ready(node) and not node["spec"].get("unschedulable")]
     if not schedulable:
-        missing.append(f"none of {len(nodes)} nodes of the source can run Pods")
+        missing.append(f"none of {len(nodes)} K3s nodes can run Pods")
     wanted = [*inventory.routes, *dict.fromkeys(host.service_ref("source") for host in inventory.hosts if host.service)]
     wanted += [context.application("source", name) for name in inventory.applications] if context.uses("source", ARGOCD) else []
     wanted += [Ref("source", *name.split("/")) for name in inventory.deployed_by]

@@ -36,7 +36,7 @@ _CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot
 
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES, causes=("unassigned",))
 def everything_is_assigned(context: Context) -> CheckResult:
-    """Each object of K3s gets to Talos, or stays for a reason. Talos has the newest keys and settings, and all are healthy."""
+    """Every object on K3s moves to Talos, or stays behind for a reason. Talos has the newest keys and settings, and all are healthy."""
     return judge_assignment(context)
 
 
@@ -63,21 +63,21 @@ def _unassigned(context: Context, judged_elsewhere: Collection[str]) -> CheckRes
     if unassigned := [name for name in found if name not in judged_elsewhere]:
         advice = Fix("add each to an app in phases/apps.yaml. To give them up, add to phases/migration.yaml:")
         fix = [*_entries_for_routes(context, unassigned), advice, *lines_to_leave(context.plan, {"objects": unassigned})]
-        what = f"these would end with K3s, because they move with no app: {listed(unassigned, _SHOWN)}"
+        what = f"these belong to no app, so they would be lost when K3s is decommissioned: {listed(unassigned, _SHOWN)}"
         return block(what, fix, value=len(unassigned), threshold=0, cluster="source")
     if found:
-        return skip(f"{data_on_machines_is_in_the_plan.id} names the claims of no app", cluster="source")
-    return ok("each workload, claim and route of K3s is accounted for", value=0, threshold=0, cluster="source")
+        return skip(f"{data_on_machines_is_in_the_plan.id} lists the PVCs that belong to no app", cluster="source")
+    return ok("every workload, PVC and route on K3s is accounted for", value=0, threshold=0, cluster="source")
 
 
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES, settled_by=("drain", "time"), causes=("order",))
 def plan_can_finish(context: Context) -> CheckResult:
-    """Before K3s loses its first machine: no app or machine is refused, the order works to its end, and nothing would end with K3s unnamed."""
+    """Before the first node leaves K3s: no app or node is refused, the order works to its end, and the plan names all that is lost with K3s."""
     plan = context.plan
     if context.node is not None and context.node.new is not None:
-        return skip("a new machine takes nothing from K3s", cluster="source")
+        return skip("a new node takes nothing from K3s", cluster="source")
     if any(context.migration.reached(f"node/{name}", "detached") for name in plan.k3s_machines):
-        return skip("a machine has left K3s already", cluster="source")
+        return skip("a node has already left K3s", cluster="source")
     if refused := context.migration.ahead().stranded():
         apps = listed([f"{name} ({result.message})" for name, result in refused.items()], _SHOWN)
         what = f"the plan cannot finish, because these apps cannot move: {apps}"
@@ -105,7 +105,7 @@ def _applications_reach_talos(context: Context) -> CheckResult:
     """`target-gitops-is-paused` can demand them only once Talos exists. It is a warning, because a task of the owner's own can bring them too."""
     plan = context.plan
     if context.has_target or not context.uses("target", ARGOCD) or not plan.knows("missing-task"):
-        return skip("Talos is asked for the Applications before each move")
+        return skip("the Applications on Talos are checked before each move")
     installed = [name for name, app in plan.apps.items() if app.installed]
     for application, apps in applications_of_apps(read_assignment(context), installed).items():
         for app in sorted(apps & plan.apps.keys()):

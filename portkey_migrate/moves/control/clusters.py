@@ -43,7 +43,7 @@ class Clusters:
         systems, identity = self.connect()
         pins = self.compare(identity)
         if self.pins_clusters and not all(side in pins for side in identity):
-            why = "The new cluster was not confirmed yet" if pins else "First run"
+            why = "The new cluster has not been confirmed yet" if pins else "First run"
             self.say({"event": "note", "text": self._pin(systems, identity, why, f"migrate {self.command()}")})
         for listener in self.on_use:
             listener((systems, identity))
@@ -61,12 +61,12 @@ class Clusters:
                 swapped = any(pins[other_side].uid == uid for other_side in pins if other_side != side)
                 raise WrongCluster(
                     f"the {side} is not the pinned cluster" + (": the contexts are swapped" if swapped else ""),
-                    why=f"pinned is {pin.context}, {pin.server}, kube-system {pin.uid}; this one has {uid}", hint="migrate pin",
+                    why=f"the pinned one is {pin.context}, {pin.server}, kube-system {pin.uid}; this one has {uid}", hint="migrate pin",
                 )  # fmt: skip
             if ca != pin.ca_sha256:
                 raise WrongCluster(
                     f"the CA certificate of the {side} has changed since it was pinned",
-                    why=f"pinned is {pin.context}, {pin.server}. If the CA was rotated, confirm the new one", hint="migrate pin --replace",
+                    why=f"the pinned one is {pin.context}, {pin.server}. If the CA was rotated, confirm the new one", hint="migrate pin --replace",
                 )  # fmt: skip
         return pins
 
@@ -79,7 +79,7 @@ class Clusters:
         for side, pin in pins.items():
             if used and side in identity and pin.uid != identity[side][0]:
                 raise WrongCluster(
-                    f"the pinned {side} cannot be replaced: {used} has used it", why=f"pinned is {pin.context}, {pin.server}, kube-system {pin.uid}",
+                    f"the pinned {side} cannot be replaced: {used} has used it", why=f"it is {pin.context}, {pin.server}, kube-system {pin.uid}",
                     hint="migrate pin",
                 )  # fmt: skip
         return self._pin(systems, identity, "Replace the pinned clusters" if pins else "First run", "migrate pin --replace", replace=True)

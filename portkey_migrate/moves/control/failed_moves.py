@@ -96,7 +96,7 @@ def _ways_on_and_back(subjects: Subjects, subject: Subject) -> list[Hint]:
     if any(why_no_rollback(subjects, other, subjects.full_lifecycle(other).rollback_state) for other in returning):
         return [again]
     is_in_doubt = any(k3s_disk_of(subjects, other) is K3sDisk.MAY_BE_ERASED for other in returning)
-    return [again, Hint(f"migrate rollback {'all' if is_evening else own}", "if the disk with K3s is whole" if is_in_doubt else "")]
+    return [again, Hint(f"migrate rollback {'all' if is_evening else own}", "if the K3s disk is intact" if is_in_doubt else "")]
 
 
 def waivers_to_offer(subjects: Subjects, back: Transition, context: Context, error: MigrateError) -> list[Hint]:

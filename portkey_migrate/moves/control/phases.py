@@ -238,7 +238,7 @@ class Phases:
         worst = max(outcomes, key=lambda outcome: outcome.exit)
         errors = [outcome.error for outcome in outcomes if outcome.error is not None]
         if self.goes_on and errors and all(error.declined for error in errors):
-            return Outcome(id_, self._state(id_), worst.exit, (*lines, *_after_no(errors)), next="To go on: migrate advance")
+            return Outcome(id_, self._state(id_), worst.exit, (*lines, *_after_no(errors)), next="To continue: migrate advance")
         if worst.error is not None:
             refusal = _joint_refusal(id_, outcomes)
             raise _with_other_results(refusal, lines) if refusal else _with_other_results(worst.error, lines, outcomes)
@@ -407,7 +407,7 @@ class Phases:
 
 
 def _after_no(refusals: Sequence[MigrateError]) -> list[str]:
-    return ["You have answered no.", *(refusal.safe for refusal in refusals if not refusal.has_default_state)]
+    return ["You answered no.", *(refusal.safe for refusal in refusals if not refusal.has_default_state)]
 
 
 def _waiting_for_talos(id_: str, lines: Sequence[str], left: str) -> Outcome:

@@ -71,7 +71,7 @@ def _of_commands(subjects: Subjects, task: Subject, parked: Transition) -> Itera
     if parked.direction == "forward" and task.method == subjects.plan.method_of(task.id) == RUN.name:
         items = RUN.forward(subjects.entry(task), subjects.inventory(task))[parked.reaches]
         if items != [stored_items.from_data(row.item) for row in subjects.journal.rows(parked.id)]:
-            yield Repetition(task, parked.reaches, items, f"The plan has changed {task.id} since it has failed")
+            yield Repetition(task, parked.reaches, items, f"The plan has changed {task.id} since it failed")
 
 
 def _of_machine(subjects: Subjects, subject: Subject, node: Node) -> Iterator[Repetition]:

@@ -261,7 +261,7 @@ class Transitions:
         if to_states and rows_to_complete(self.subjects.journal, id_):
             raise Refused(
                 f"{id_} was rolled back while Talos was off, and that is not complete there",
-                why=f"It can return to {to_states[-1]} when Talos answers, or when all machines of Talos are rolled back",
+                why=f"It can return to {to_states[-1]} when Talos answers, or when all Talos nodes are rolled back",
                 hint=Hint(f"migrate rollback {arguments(id_)} --to {to_states[-1]}", f"without {TALOS_IS_OFF}"),
             )
         why = "the trial is removed" if subject.method == TRIAL else "requested by the operator"

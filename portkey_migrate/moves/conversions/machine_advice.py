@@ -40,10 +40,10 @@ def _advice(context: Context, node: Node, *, has_joined: bool) -> list[Fix]:
     """A machine that has joined can have data, and later additions to its configuration. So `migrate` sends it no new one."""
     running = running_on(context, node)
     if has_joined and running in (Running.MAINTENANCE, Running.OLD_SYSTEM):
-        return [Fix(f"{node.name} has lost Talos since it has joined; see docs/trouble/troubleshooting.md#a-machine-that-has-joined-loses-talos")]
+        return [Fix(f"{node.name} has lost Talos since it joined; see docs/trouble/troubleshooting.md#a-machine-that-has-joined-loses-talos")]
     if running is not Running.TALOS:
         return [Fix(f"{node.name} {running.value}: {remedy(node, running)[0]}")]
     if has_joined and (correction := correction_of(context, node)) is not None:
-        difference = f"the plan has {' and '.join(correction.changes)} for {node.name}, which has joined already. If it still lacks that change"
+        difference = f"the plan has {' and '.join(correction.changes)} for {node.name}, which has already joined. If it still lacks that change"
         return [Fix(difference, talosctl_line(context, address_of(context, node), "edit", "machineconfig"))]
     return []

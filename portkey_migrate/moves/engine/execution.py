@@ -151,7 +151,7 @@ class Execution:
         machine = next((move for move in other_moves if kinds.by_name(move.subject.kind).changes_machines), None)
         if machine is not None and kinds.by_name(subject.kind).changes_machines:
             raise Refused(
-                f"{machine.subject.id} is {machine.subject.state}, and machines are converted one after the other",
+                f"{machine.subject.id} is {machine.subject.state}, and nodes are converted one at a time",
                 hint=f"migrate advance {arguments(machine.subject.id)}",
             )
 

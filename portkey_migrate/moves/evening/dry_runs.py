@@ -38,7 +38,7 @@ _APPLY_ROLES = "apply the roles that `migrate roles` prints"
 @check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#dry-runs", settled_by=("time",))
 @of_each_app
 def copies_are_valid(context: Context) -> CheckResult:
-    """If everything moves at once: in a dry run, K3s accepts each object as Talos will get it."""
+    """In an all-at-once migration: in a dry run, K3s accepts each object as Talos will get it."""
     steps = [step for step in copy_objects(inventory_of(context)) if isinstance(step, CopyObject)]
     rules = context.remembered("our rules on K3s", kube_of(context, "source").rules)
     problems = (_problem_of_copy(context, step, rules) for step in steps)
@@ -57,11 +57,11 @@ def _problem_of_copy(context: Context, step: CopyObject, rules: Sequence[Object]
         refusal = kube.refusal_of(ref, content)
     except Unreachable as error:
         kube.version()  # raises, unless only this request fails
-        return warn(f"{name} was not tried: {error.why}", "see whether an admission webhook of K3s is down", cluster="source")
+        return warn(f"{name} was not tried: {error.why}", "see whether an admission webhook on K3s is down", cluster="source")
     if not refusal or "exceeded quota: " in refusal:  # quotas are checked last, and count the original too
         return None
     if "admission webhook" in refusal or "ValidatingAdmissionPolicy" in refusal:
-        return warn(f"a policy of K3s refuses {name}: {refusal}", "if Talos gets that policy too, correct the object", cluster="source")
+        return warn(f"a policy on K3s refuses {name}: {refusal}", "if Talos gets that policy too, correct the object", cluster="source")
     edit = [*(["-n", ref.namespace] if ref.namespace else []), "edit", ref.kind.lower(), ref.name]
     fix = [
         Fix("correct it on K3s, and also in Git if that has it:"),
@@ -99,7 +99,7 @@ class MakeBaselineNamespace(Step):
 @check(real_case=_CASE, when="moving", reads=("source",), sources="facts/talos#pod-security", settled_by=("time",))
 @of_each_app
 def pods_pass_pod_security(context: Context) -> CheckResult:
-    """If everything moves at once: in a dry run, K3s admits each Pod under the Pod Security that its namespace will have on Talos."""
+    """In an all-at-once migration: in a dry run, K3s admits each Pod under the Pod Security that its namespace will have on Talos."""
     inventory = inventory_of(context)
     if inventory.installed:
         return skip("Talos has its own definition of the app", cluster="source")
@@ -137,7 +137,7 @@ def _admission(context: Context, member: Member, pod: Object, namespace: str) ->
     spec = {field: value for field, value in pod["spec"].items() if field not in _NOT_SENT}
     refusal = reason_of(kube_of(context, "source").dry_run_pod(namespace=namespace, metadata=metadata, spec=spec))
     if not refusal or "exceeded quota: " in refusal:
-        return ok("the Pods pass the Pod Security of Talos in a dry run", cluster="source")
+        return ok("the Pods pass Talos' Pod Security in a dry run", cluster="source")
     if 'serviceaccount "default" not found' in refusal:
         return not_yet(f"namespace {namespace} has no ServiceAccount yet", cluster="source")
     if "violates PodSecurity" not in refusal:

@@ -41,7 +41,7 @@ _WEB_PORTS = (80, 443)
 )
 @of_each_app
 def images_outlive_k3s(context: Context) -> CheckResult:
-    """If everything moves at once: no image is only on the disk of a node, or in a registry that is down when the app starts on Talos."""
+    """In an all-at-once migration: no image is only on the disk of a node, or in a registry that is down when the app starts on Talos."""
     inventory = inventory_of(context)
     if inventory.installed:
         return skip("Talos has its own definition of the app", cluster="source")
@@ -49,7 +49,7 @@ def images_outlive_k3s(context: Context) -> CheckResult:
     for member in inventory.members:
         for spec in specs_of(context, member):
             results += _problems(context, member, spec)
-    return worst_of(results, ok("no image ends with K3s", cluster="source"))
+    return worst_of(results, ok("no image is lost when K3s is decommissioned", cluster="source"))
 
 
 def specs_of(context: Context, member: Member) -> list[Spec]:
@@ -72,7 +72,7 @@ def _problems(context: Context, member: Member, spec: Spec) -> Iterator[CheckRes
         if is_from_disk(context, member, container):
             is_certain = container.get("imagePullPolicy") == "Never"
             yield lost_images(
-                context, [image], f"{what} the disk of K3s, so Talos would lack it", save_image(context, member, image), is_certain=is_certain
+                context, [image], f"{what} the disk of a K3s node, so Talos would lack it", save_image(context, member, image), is_certain=is_certain
             )
         elif (parsed := parse(image)) and _is_on_k3s(context, parsed.host):
             registry = _app_at(context, parsed.host)
@@ -81,7 +81,7 @@ def _problems(context: Context, member: Member, spec: Spec) -> Iterator[CheckRes
                     context, [image], f"{what} a registry on K3s, which no other app brings to Talos", save_image(context, member, image)
                 )
             elif _start_of(context.plan, registry) >= _start_of(context.plan, context.subject):
-                advice = FileEdit(f"in the phase of the evening, move this item to a line of its own, before {context.subject} starts:")
+                advice = FileEdit(f"in the all-at-once phase, move this item to a line of its own, before {context.subject} starts:")
                 line = FileEdit(to_copy=f"- {{ app: {registry.removeprefix('app/')}, to: protected }}")
                 yield lost_images(context, [image], f"{what} {registry}, which does not start before it", [advice, line])
 

@@ -92,7 +92,7 @@ class AskRegistries(MakePlaceholder):
     def _failed_pull(self, pod: Spec, problem: str, context: Context) -> CheckResult:
         member = self._member(context)
         own_names = images_to_pull(context, member)
-        fix = [Fix("if the registry is down or refuses the login, correct that. If it has dropped this build, name a digest that it has")]
+        fix = [Fix("if the registry is down or refuses the login, correct that. If it no longer has this image digest, use one that it has")]
         unpulled = (container["image"] for container in pod["spec"]["containers"] if container["name"] not in image_ids(pod))
         images = [own_names.get(image, image) for image in unpulled]
         for image in images:
@@ -109,7 +109,7 @@ class AskRegistries(MakePlaceholder):
     sources="facts/kubernetes#placeholders",
 )
 def registries_have_the_images(context: Context) -> CheckResult:
-    """If everything moves at once: a kubelet of K3s gets each image of the app from its registry."""
+    """In an all-at-once migration: a kubelet on K3s pulls each image of the app from its registry."""
     results = [step.answer(context) for step in ask_registries(inventory_of(context))]
     pending = [result for result in results if result.verdict == "not-yet"]
     return pending[0] if pending else worst_of(results, skip("the app has no Pod"))

@@ -20,16 +20,16 @@ from portkey_migrate.moves.recipes.leftovers import KEPT_FILES
 def losses_of(removed: Sequence[Ref]) -> Iterator[str]:
     """Each loss completes the sentence "You give up"."""
     if machines := dict.fromkeys(ref.namespace for ref in removed if ref.kind in DISKS):
-        yield f"the K3s disk of {', '.join(machines)}, with all that is on it"
+        yield f"the K3s disk of {', '.join(machines)}, with everything on it"
     for system, subject in (("proxmox", "VMs in Proxmox"), ("ceph", "volumes in Ceph")):
         if snapshots := sum(ref.system == system and ref.kind == "Snapshot" for ref in removed):
             yield f"{count(snapshots, 'snapshot')} that `migrate` took of {subject}"
     if any(ref.kind in (KEPT_FILES, CLAIM) for ref in removed):
         yield "the files that were kept when a copy replaced them"
     if folders := sum(ref.kind == OLD_FOLDER for ref in removed):
-        yield f"the old files of {count(folders, 'volume')} that went to another machine"
+        yield f"the old files of {count(folders, 'volume')} that moved to another node"
     if volumes := sum(ref.kind == RestorePolicy.kind for ref in removed):
-        yield f"the policy Retain of {count(volumes, 'volume')}: without it, deleting a claim deletes its data"
+        yield f"the Retain policy of {count(volumes, 'PV')}: without it, deleting a PVC deletes its data"
 
 
 def left_behind(context: Context) -> Iterator[str]:

@@ -19,7 +19,7 @@ _SHOWN = 12
 
 def single_copies(context: Context) -> Iterator[str]:
     """One warning for each kind, without the full stop at its end."""
-    for subject, find in (("secrets of Talos", _secrets), ("backups", _apps_without_backup), ("replicas of Longhorn", _replicas)):
+    for subject, find in (("Talos secrets", _secrets), ("backups", _apps_without_backup), ("Longhorn replicas", _replicas)):
         try:
             yield from find(context)
         except MigrateError as error:
@@ -29,7 +29,7 @@ def single_copies(context: Context) -> Iterator[str]:
 def _secrets(context: Context) -> Iterator[str]:
     secrets = talos_of(context).secrets()
     if secrets["exists"] and not secrets["copied"]:
-        yield f"No second copy of Talos' secrets is known, and you need them to add or repair a machine. Keep a copy of {secrets['file']} elsewhere"
+        yield f"No second copy of the Talos secrets is known, and you need them to add or repair a node. Keep a copy of {secrets['file']} elsewhere"
 
 
 def _apps_without_backup(context: Context) -> Iterator[str]:

@@ -296,7 +296,7 @@ class CatchUp:
 
     def _refuse_unknown_side(self, sides: Sides) -> NoReturn:
         hint = [f"migrate state restore --newest-data {self._subject.name}={side}" for side in ("k3s", "talos")]
-        what = f"the clusters do not tell which side has the newest data of {self.id_}"
+        what = f"the clusters do not show which of them has the newest data of {self.id_}"
         raise NotRestored(what, why=sides.described(), hint=hint, can_be_stated=True)
 
     def _refuse_unknown_move(self, found: str) -> NoReturn:
@@ -326,7 +326,7 @@ class CatchUp:
         if is_on.get("target") or (was_on_k3s and is_on.get("source") is False):
             raise NotRestored(
                 f"{self.id_} was changed after the copy of the journal, which lacks the original values of that conversion",
-                why="It is a node of Talos" if is_on.get("target") else "It is not a node of K3s",
+                why="It is a Talos node" if is_on.get("target") else "It is not a K3s node",
                 hint=(Hint("migrate state restore FILE", "a newer backup"), Hint("migrate state restore", "after you have undone it by hand")),
             )
 

@@ -62,7 +62,7 @@ class LonghornRoom:
         placed = self.k3s.with_claims(stores).placed if stores and self.k3s.free else {}
         for store in (store for store in stores if placed.get(store) == ()):
             what = f"Longhorn on K3s will lack {math.ceil(store.size / GIB)} GiB for the files that a rollback replaces in {stores[store]}"
-            return f"{what}. Set `keep-replaced-in` of {app} to a claim with room"
+            return f"{what}. Set `keep-replaced-in` of {app} to a PVC with enough free space"
         return ""
 
     def _names(self, app: str) -> set[str]:

@@ -11,8 +11,8 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.text import listed
 
 REPLAN = Fix("if the cluster or the order has changed since `migrate init`, plan again", "migrate init --replan")
-AT_ONCE = Fix("move everything at once, in one evening", "migrate init --replan --strategy all-at-once")
-TOO_SMALL = "the memory of {} is too small for a control plane of Talos"
+AT_ONCE = Fix("switch to an all-at-once migration", "migrate init --replan --strategy all-at-once")
+TOO_SMALL = "the memory of {} is too small for a Talos control plane"
 
 
 class Remedy(Enum):
@@ -46,7 +46,7 @@ class ObstacleError(Exception):
     def ways_out(self, without: Collection[Fix] = ()) -> list[Fix]:
         """The commands first, because the other ways need hardware or a change of an app."""
         commands = [way for way in (REPLAN, AT_ONCE) if way in self._ways_out and way not in without]
-        others = [way for way in self._ways_out if isinstance(way, str)] or ([] if commands else ["add a machine"])
+        others = [way for way in self._ways_out if isinstance(way, str)] or ([] if commands else ["add a node"])
         sentence = [Fix(", or ".join(filter(None, (", ".join(others[:-1]), *others[-1:]))))] if others else []
         first, *rest = [*commands, *sentence]
         return [first, *(replace(way, text=f"or {way.text}") for way in rest)]

@@ -94,9 +94,9 @@ def _more_pods_on_talos(context: Context) -> list[Fix]:
     limits = (max_pods_on_talos(node, context.plan, DEFAULT_PODS) for node in context.plan.nodes.values())
     is_low = any(limit < MOST_PODS for limit in limits)
     if not context.has_target:
-        return [Fix(f"let `migrate` write a patch for {MOST_PODS} Pods on each machine", "migrate init --replan")] if is_low else []
+        return [Fix(f"let `migrate` write a patch for {MOST_PODS} Pods on each node", "migrate init --replan")] if is_low else []
     is_low = any(quantity(value_at(node, "status.allocatable.pods")) < MOST_PODS for node in context.list("target", "Node"))
-    advice = FileEdit("give each machine of Talos this patch, with `talosctl patch machineconfig` if it runs already:")
+    advice = FileEdit("give each Talos node this patch, with `talosctl patch machineconfig` if it is already running:")
     return [advice, *patch_lines(patch_for(MOST_PODS))] if is_low else []
 
 
@@ -122,8 +122,8 @@ def _missing_task(context: Context) -> CheckResult | None:
         if item.to == "joined":
             installation = [] if item.subject in installed else [f"- {{ node: {item.subject.removeprefix('node/')}, to: installed }}"]
             lines = file_lines(*installation, f"- {{ task: {BOOTSTRAP} }}")
-            what = f"the plan stops at {item.subject} ({item.where}): no task has created the cluster of Talos"
-            return block(what, [FileEdit("add this to the phase, before it installs the network of Talos:"), *lines], cluster="both")
+            what = f"the plan stops at {item.subject} ({item.where}): no task has created the Talos cluster"
+            return block(what, [FileEdit("add this to the phase, before it installs the network on Talos:"), *lines], cluster="both")
         if item.to == "installed":
             installed.add(item.subject)
     return None
@@ -142,7 +142,7 @@ def follow(needs: Needs, reached: Callable[[str, str], bool], remedy: _Remedy = 
     if (if_full := _Walk(needs, reached, remedy).result()).passes:
         return if_full
     measured = _Walk(replace(needs, counts_claims=False), reached, remedy).result()
-    return warn(f"if the volumes are as large as their claims, {if_full.message}", if_full.remedies) if measured.passes else measured
+    return warn(f"if the volumes are as large as their PVCs request, {if_full.message}", if_full.remedies) if measured.passes else measured
 
 
 @dataclass
@@ -178,7 +178,7 @@ class _Walk:
             self._clock.now += phase.soak
         doubts = (self._never_committed(), self._two_control_planes(), self._small_control_planes(), self._room.longhorn.doubt)
         warnings += [warn(doubt, cluster="both") for doubt in doubts if doubt]
-        return worst_of(warnings, ok("both clusters have room at each point of the plan", cluster="both"))
+        return worst_of(warnings, ok("both clusters have enough capacity at each point of the plan", cluster="both"))
 
     def _judged(self, obstacle: ObstacleError, phase: str, item: PhaseItem) -> CheckResult:
         """Pods that would wait get the lines that their drain needs too."""
@@ -234,12 +234,12 @@ class _Walk:
         converted = self.needs.k3s.keys() - self._room.k3s.free.keys()
         with_data = (name for name in self.needs.apps if any(data.machines & converted for data in self._room.data_of(name)))
         apps = [app for app in with_data if not self._reached(f"app/{app}", "committed")]
-        return f"no phase commits {listed(apps)}, so the machines with their data stay in K3s until you commit them" if apps else ""
+        return f"no phase commits {listed(apps)}, so the nodes with their data stay in K3s until you commit them" if apps else ""
 
     def _small_control_planes(self) -> str:
         """Only a warning: earlier releases have written such plans, and requests of memory do not prove that a control plane fails."""
         small = sorted(self.needs.too_small.intersection(self._control_planes))
-        return f"{TOO_SMALL.format(listed(small))}: set `becomes: worker`, and begin with a larger machine" if small else ""
+        return f"{TOO_SMALL.format(listed(small))}: set `becomes: worker`, and begin with a larger node" if small else ""
 
     def _two_control_planes(self) -> str:
         joins = [*self._control_planes.values()] if not self.needs.joined else []

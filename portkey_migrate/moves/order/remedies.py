@@ -48,7 +48,7 @@ def _names_of_machines(apps: Sequence[str], needs: Needs, kubectl: str) -> Obsta
     for app in apps:
         naming = needs.assignment.apps[app].workloads
         workloads += [f"{key.kind} {key.name}" for key in naming if any(named_nodes(pods.spec) for pods in needs.assignment.pods_of(key))]
-    cause = f"{listed(apps, 3)} cannot start on another machine: the selector has the name of {listed(machines, 3)}"
+    cause = f"{listed(apps, 3)} cannot start on another node: the selector names {listed(machines, 3)}"
     label = label_that_stands_for(machines[0])
     lines = [f"{kubectl} \\", f"  {shell_line(['label', 'node', machines[0], f'{label}=true'])}"]
     if machines[1:]:
@@ -60,7 +60,7 @@ def _names_of_machines(apps: Sequence[str], needs: Needs, kubectl: str) -> Obsta
 
 def _pods_on_k3s(machines: Sequence[str], needs: Needs, _kubectl: str) -> Obstacle:
     limit = min(most_on_k3s(needs.k3s_nodes[machine]) for machine in machines)
-    cause = "K3s allows too few Pods for the relays, which stay there until it ends"
+    cause = "K3s allows too few Pods for the relays, which stay until it is decommissioned"
     lines = [
         f"sudo mkdir -p {_DROP_INS}",
         f"echo 'kubelet-arg+: [max-pods={limit}]' |",
@@ -71,7 +71,7 @@ def _pods_on_k3s(machines: Sequence[str], needs: Needs, _kubectl: str) -> Obstac
 
 
 def _last_replicas(machines: Sequence[str], needs: Needs, kubectl: str) -> Obstacle:
-    cause = f"a volume of Longhorn would lose its last healthy replica with {listed(machines)}"
+    cause = f"a Longhorn volume would lose its last healthy replica with {listed(machines)}"
     return Obstacle(cause, eviction_lines(kubectl, needs.assignment.index.list("source", "Replica"), machines))
 
 
@@ -85,7 +85,7 @@ def _taints(machines: Sequence[str], needs: Needs, kubectl: str) -> Obstacle:
     lines = []
     for removals, names in by_removals.items():
         lines += [f"{kubectl} taint node {shell_line(names)} \\", f"  {removals}"]
-    return Obstacle(cause, [Fix("remove it, or add a machine. You can set it again after the migration:"), *_commands(lines)])
+    return Obstacle(cause, [Fix("remove it, or add a node. You can set it again after the migration:"), *_commands(lines)])
 
 
 def _taints_of(machines: Sequence[str], needs: Needs) -> Iterator[Mapping[str, str]]:

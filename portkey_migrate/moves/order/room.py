@@ -35,7 +35,7 @@ class WaitingError(ObstacleError):
     """The drain of a machine leaves these Pods without a node."""
 
     def __init__(self, error: ObstacleError, machine: str, pods: list[tuple[Group, Pod]]) -> None:
-        super().__init__(error.what, REPLAN, "add a machine", AT_ONCE, cause=error.cause, change=error.change)
+        super().__init__(error.what, REPLAN, "add a node", AT_ONCE, cause=error.cause, change=error.change)
         self.machine = machine
         self.pods = pods
 
@@ -44,7 +44,7 @@ class NamedMachineError(ObstacleError):
     """An app from GitOps selects a machine of K3s by its name, and has to start on another one."""
 
     def __init__(self, app: str, on_k3s: str, on_talos: str) -> None:
-        what = f"{app} selects {on_k3s} by its name, and has to start on another machine"
+        what = f"{app} selects {on_k3s} by name, and has to start on another node"
         way_out = f"let it select a label of {on_k3s} and {on_talos} (`migrate preflight` prints the lines)"
         super().__init__(what, way_out, AT_ONCE, cause="the name of a machine", change=Change(Remedy.SELECT_A_LABEL, app))
         self.on_k3s = on_k3s
@@ -73,16 +73,16 @@ class Cluster:
         if tainted := self.repelling(pod):
             taints = taints_as_text(self.taints[tainted])
             what = f"{_described(group, pod)} cannot start on {self.name}, because {tainted} has {taints}"
-            ways_out = (REPLAN, "remove the taint", "add a machine")
+            ways_out = (REPLAN, "remove the taint", "add a node")
             return ObstacleError(what, *ways_out, cause="a taint", change=Change(Remedy.REMOVE_TAINTS, tainted))
-        what = f"{self.name} ({listed([*self.free], 3) or 'no machine'}) has no room for {_described(group, pod)}: {why}"
+        what = f"{self.name} ({listed([*self.free], 3) or 'no node'}) has no capacity for {_described(group, pod)}: {why}"
         cause = f"the room on {self.name}"
         if not any("pods" in lacking(free, pod.requests) for name, free in self.free.items() if name in pod.machines):
-            return ObstacleError(what, REPLAN, "add a machine", "lower the requests or replicas of apps", AT_ONCE, cause=cause)
-        ways_out = (REPLAN, "add a machine", "lower the replicas of apps")
+            return ObstacleError(what, REPLAN, "add a node", "lower the requests or replicas of apps", AT_ONCE, cause=cause)
+        ways_out = (REPLAN, "add a node", "lower the replicas of apps")
         if self.name == "K3s":
             return ObstacleError(what, *ways_out, AT_ONCE, cause=cause, change=Change(Remedy.RAISE_MAX_PODS))
-        return ObstacleError(what, *ways_out, "set `called: false` for apps that none calls", AT_ONCE, cause=cause, lacks_pods=True)
+        return ObstacleError(what, *ways_out, "set `called: false` for apps that no other app calls", AT_ONCE, cause=cause, lacks_pods=True)
 
     def repelling(self, pod: Pod) -> str:
         """A machine that only a taint forbids to a Pod that has no other; "": there is none."""
@@ -96,9 +96,9 @@ class Cluster:
             self.put(group, pod._replace(node=max(fitting, key=lambda name: [self.free[name].get(key, 0) for key in ("memory", "pods")])))
             return ""
         if not short and not taken and (unbuilt := [image for name, image in pod.unbuilt.items() if name in self.free]):
-            return f"{unbuilt[0]} is built for none of these machines"
+            return f"{unbuilt[0]} is built for none of these nodes"
         if not short:
-            return "each of its Pods needs a machine of its own" if taken else "no machine has the labels and devices for it"
+            return "each of its Pods needs a node of its own" if taken else "no node has the labels and devices for it"
         most = {key: max(self.free[name].get(key, 0.0) for name in short if key in short[name]) for keys in short.values() for key in keys}
         return ", ".join(f"{key} (needs {_amount(key, pod.requests[key])}, {_amount(key, free)} free)" for key, free in sorted(most.items()))
 
@@ -113,7 +113,7 @@ class Cluster:
     def take_along(self, app: str, mounts: Collection[str], machine: str) -> None:
         """Puts the Pods of an app that have one of these mounts on a machine. The check of the task judges their selectors."""
         if machine not in self.free:
-            raise ObstacleError(f"{self.name} has no machine {machine} at this point", REPLAN, "name another machine as `to`")
+            raise ObstacleError(f"{self.name} has no node {machine} at this point", REPLAN, "name another node as `to`")
         group = (PODS, app)
         pods = self.pods.get(group, ())
         moving = [pod for pod in pods if pod.node != machine and any(mount in mounts for mount in pod.mounts)]
@@ -122,8 +122,8 @@ class Cluster:
             self.put(group, pod)
         for pod in moving:
             if why := self.place(group, pod._replace(machines=frozenset([machine]))):
-                what = f"{machine} has no room for {_described(group, pod)} with its volumes: {why}"
-                raise ObstacleError(what, "name another machine as `to`", "lower the requests of the app")
+                what = f"{machine} has no capacity for {_described(group, pod)} with its volumes: {why}"
+                raise ObstacleError(what, "name another node as `to`", "lower the requests of the app")
 
     def drain(self, machine: str) -> list[tuple[Group, Pod, str]]:
         """Takes a machine away. Returns the Pods that fit nowhere else, each with the reason."""
@@ -207,27 +207,27 @@ class Room:
             raise ObstacleError(f"{machine} is not Ready", "repair it", "delete its Node and take it out of the plan")
         servers = self.needs.servers & self.k3s.free.keys()
         if self.needs.servers and not servers:
-            raise ObstacleError(f"K3s has ended with its last server, and cannot drain {machine}", REPLAN)
+            raise ObstacleError(f"K3s is decommissioned once its last server leaves, and cannot drain {machine}", REPLAN)
         if servers == {machine} and self.uncommitted:
-            raise ObstacleError(f"K3s would end with {machine}, and still has {listed(sorted(self.uncommitted))}", REPLAN)
+            raise ObstacleError(f"removing {machine} would decommission K3s, which still has {listed(sorted(self.uncommitted))}", REPLAN)
         self.longhorn = self.longhorn.after_leaving(machine)
         waiting = [(group, pod, why) for group, pod, why in self.k3s.drain(machine) if self.k3s.free and servers != {machine}]
         for group, pod, why in waiting:
             if group[1] and pod.workload.name in self.needs.apps[group[1]].databases and pod.machines.isdisjoint(self.k3s.free):
                 what = f"only {machine} can run {_described(group, pod)}, and a database has to run on K3s for its move"
-                raise ObstacleError(what, "let it run on another machine too")
+                raise ObstacleError(what, "let it run on another node too")
             if not may_wait(group, pod):
                 raise WaitingError(self.k3s.refusal(group, pod, why), machine, [(group, pod) for group, pod, _ in waiting])
         return sorted({app or pod.workload.namespace for (_, app), pod, _ in waiting})
 
     def _has_data(self, machine: str, kept: Mapping[str, str]) -> ObstacleError:
         what = f"{machine} has data of {listed([*kept])}, such as {next(iter(kept.values()))}"
-        ways_out = ("give this data a place or a healthy replica on another machine", "add a machine for Talos", AT_ONCE)
+        ways_out = ("put this data or a healthy replica of it on another node", "add a node for Talos", AT_ONCE)
         change = Change(Remedy.EVICT_REPLICAS, machine) if any(data.replicas for _, data in self._only_on(machine)) else None
         if self.talos.free:
             return ObstacleError(what, REPLAN, *ways_out, change=change)
         if all(map(self.kept_by, self.k3s.free)):
-            what += ". Each other machine has data too" + (f", and Ceph runs on {listed(sorted(self.needs.ceph))}" if self.needs.ceph else "")
+            what += ". Every other node has data too" + (f", and Ceph runs on {listed(sorted(self.needs.ceph))}" if self.needs.ceph else "")
         return ObstacleError(what, *ways_out, change=change)
 
     def require_control_plane(self, machine: str) -> None:
@@ -236,7 +236,7 @@ class Room:
             raise ObstacleError(f"{machine} becomes a worker, and Talos has no control plane yet", "let it become a control plane")
         if not self.talos.free and machine in self.needs.too_small:
             evening = [AT_ONCE] if self.needs.talos.keys() - self.needs.too_small else []
-            raise ObstacleError(TOO_SMALL.format(machine), "add a machine with at least 2 GB", *evening)
+            raise ObstacleError(TOO_SMALL.format(machine), "add a node with at least 2 GB", *evening)
 
     def join(self, machine: str, *, is_control_plane: bool) -> None:
         self.talos.free.setdefault(machine, without(self.needs.talos[machine], CONTROL_PLANE if is_control_plane else {}))
@@ -285,7 +285,7 @@ class Room:
         nodes = [self.needs.talos_nodes[name] for name in self.talos.free]
         devices = chain.from_iterable(fixed_devices(pods.spec) for pods in self.needs.assignment.pods_of(pod.workload))
         missing = [_name_of(device) for device in devices if not any(has_device(node, device) for node in nodes)]
-        what = f"{app} needs {listed(missing)}, which no node of Talos has at this point"
+        what = f"{app} needs {listed(missing)}, which no Talos node has at this point"
         return ObstacleError(what, REPLAN, "put the device into another machine", AT_ONCE, cause="devices") if missing else None
 
     def _lacks_machine(self, app: str, pod: Pod) -> ObstacleError:
@@ -293,22 +293,22 @@ class Room:
             return self.talos.refusal((PODS, app), pod, "")
         machines = sorted(pod.machines)
         demands = ", ".join(str(demand) for pods in self.needs.assignment.pods_of(pod.workload)[:1] for demand in demands_of(pods.spec))
-        stand_in = ["let another machine stand for it (`node-names`)"] if self.needs.can_rename(app) else []
+        stand_in = ["let another node stand in for it (`node-names`)"] if self.needs.can_rename(app) else []
         in_the_app = f"change the selector of the app ({demands})" if demands else "change the requests of the app"
-        ways = [*stand_in, "give another machine the labels or the role", in_the_app]
+        ways = [*stand_in, "give another node the labels or the role", in_the_app]
         if unbuilt := next((image for machine, image in pod.unbuilt.items() if machine in self.talos.free), ""):
-            what = f"{unbuilt} of {app} is built for no machine that Talos has at this point"
+            what = f"{unbuilt} of {app} is built for no node that Talos has at this point"
             earlier = [REPLAN, AT_ONCE] if machines else []
-            return ObstacleError(what, "use an image for more architectures", "add a machine", *earlier, cause="architectures")
+            return ObstacleError(what, "use an image for more CPU architectures", "add a node", *earlier, cause="architectures")
         named = {*chain.from_iterable(named_nodes(pods.spec) for pods in self.needs.assignment.pods_of(pod.workload))}
         if len(named) == 1 and not stand_in and named.isdisjoint(self.talos.free) and app in self.kept_by(min(named)):
             return NamedMachineError(app, min(named), max(self.talos.free, key=lambda name: self.talos.free[name].get("memory", 0.0)))
         if not machines:
-            return ObstacleError(f"{app} needs labels or devices that no machine of Talos has", *ways, cause="labels that no machine has")
+            return ObstacleError(f"{app} needs labels or devices that no Talos node has", *ways, cause="labels that no machine has")
         what = f"{app} needs the labels or devices of {listed(machines)}"
         if all(app in self.kept_by(machine) for machine in machines):
-            return ObstacleError(f"{what}, where its own data keeps K3s", *ways, "put its data elsewhere first", AT_ONCE, cause="labels and data")
-        ways += ["let its database run on any machine"] if self.needs.apps[app].databases else []
+            return ObstacleError(f"{what}, which its data keeps in K3s", *ways, "put its data elsewhere first", AT_ONCE, cause="labels and data")
+        ways += ["let its database run on any node"] if self.needs.apps[app].databases else []
         return ObstacleError(f"{what}, where Talos does not run yet", REPLAN, *ways, AT_ONCE, cause="labels of later machines")
 
     def relocate(self, destination: Destination) -> None:
@@ -329,7 +329,7 @@ class Room:
 
 
 def _name_of(device: str) -> str:
-    return f"the runtime class {device}" if device == NVIDIA_RUNTIME else device
+    return f"the RuntimeClass {device}" if device == NVIDIA_RUNTIME else device
 
 
 def _of_replicas(replicas: Collection[str] | None) -> str:

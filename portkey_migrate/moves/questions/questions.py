@@ -54,7 +54,7 @@ def confirm_commands(
         return
     say({"event": "commands", "commands": [f"{own.task}, {own.purpose}: {shell_line(own.words)}" for own in new.values()]})
     digest_of_all, tasks = _digest_of_all(new), listed([*dict.fromkeys(own.task for own in new.values())])
-    meaning = "When a task has its turn, `run` does its work, `done` checks it, and `undo` is for a rollback"
+    meaning = "When it is a task's turn, `run` does its work, `done` checks it, and `undo` is for a rollback"
     answer = operator.answer(f"The plan has these commands for {tasks}. {meaning}. May they run on this computer?", digest_of_all)
     if answer is None:
         hint = f"migrate {command} --confirm {digest_of_all}"
@@ -81,7 +81,7 @@ def _digest(command: OwnCommand) -> str:
 #: What a rollback after the switchover does, by `Guarantee.writes`, and until when.
 _ROLLBACK_KEEPS = {
     "kept": "with the new data is possible until {end}",
-    "none": "is possible until K3s ends",
+    "none": "is possible until K3s is decommissioned",
     "lost": "loses what was written on Talos",
     "unknown": "may lose what was written on Talos",
 }

@@ -87,7 +87,7 @@ class LookAhead:
         for turn in (turn for turn in self.nodes if not self.has_begun(turn)):
             records = walk(turn, lambda other: other.id == check)
             results += [self._with_missing_task(record).result for record in records if not waits_for_apps(turn, record)]
-        return merged(results, skip("an earlier item of the plan settles it"))
+        return merged(results, skip("an earlier item of the plan resolves it"))
 
     def weighed(self, record: CheckRecord) -> CheckResult:
         """The plan can accept an obstacle that its owner will remove before the turn of the node. A loss has a line of its own."""
@@ -116,7 +116,7 @@ class LookAhead:
     def _not_checked(self, turn: Turn, error: MigrateError) -> CheckRecord:
         """If all apps stop together, a node that is refused would keep them down. Releases have given this result the id of one check."""
         plan = self.subjects.plan
-        why = ": ".join(filter(None, ("the machines were not checked", error.what, error.why)))
+        why = ": ".join(filter(None, ("the nodes were not checked", error.what, error.why)))
         result = (unknown if plan.moves_at_once or plan.knows("later-machine") else warn)(why, ASK_DOCTOR)
         return CheckRecord("K3s", machine_firmware_fits.id, result.caused_by(self.topic_of_doctor(turn, error)), self.subjects.ports.clock.now())
 

@@ -139,7 +139,7 @@ def _at_their_turns(ahead: LookAhead, shown: Sequence[CheckRecord], *, has_k3s: 
                 if is_new and not is_repeated and not waits_for_apps(turn, record):
                     found.append(record if blocks or result.passes else _as_warning(record))
         except (Unreachable, Usage) as error:  # the results of the apps are of use without access to the machines
-            why = ": ".join(filter(None, ("this machine and the later ones were not fully checked", error.what, error.why)))
+            why = ": ".join(filter(None, ("this node and the later ones were not fully checked", error.what, error.why)))
             result = warn(why).caused_by(ahead.topic_of_doctor(turn, error))
             return [*found, CheckRecord(turn.subject.id, plan_can_finish.id, result, ahead.subjects.ports.clock.now())]
     return found

@@ -89,7 +89,7 @@ _SOURCES = "facts/kubernetes#endpoints"
 
 @check(real_case=_CASE, reads=("target",), timeout=30.0, sources=_SOURCES)
 def talos_serves_the_app(context: Context) -> CheckResult:
-    """The Pods of an adopted app are ready, its routes on Talos answer, and its users get there. It records the answers for `migrate guard`."""
+    """The Pods of an adopted app are ready, its routes on Talos answer, and its users reach it there. It records the answers for `migrate guard`."""
     inventory = inventory_of(context)
     if not (ready := pods_are_ready(context, "target")).passes:
         return ready
@@ -107,7 +107,7 @@ def talos_serves_the_app(context: Context) -> CheckResult:
         return not_yet(listed(failing), None, "the app to answer", **values, **{RETRY_AFTER: 0.5}).changed(fix=looks)
     relayed = {host.name for host in inventory.hosts if host.source_address}
     if lost := [name for name in look_up(context, [inventory]) if name.leads_to("source") and name.name not in relayed]:
-        what = f"these names point to K3s, which has no route to the app: {listed([name.name for name in lost])}"
+        what = f"these DNS names point to K3s, which has no route to the app: {listed([name.name for name in lost])}"
         return block(what, [f"change in DNS {name.change_to('target')}" for name in lost], **values)
     values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in good.items()}
     return ok(listed([f"{entry.place.label}: {describe(good[entry.place.key])}" for entry in recorded]) if recorded else ready.message, **values)
@@ -115,7 +115,7 @@ def talos_serves_the_app(context: Context) -> CheckResult:
 
 @check(blocks=False, real_case=_CASE, when="moving", sources=_SOURCES)
 def k3s_relays_the_app(context: Context) -> CheckResult:
-    """The routes that K3s still has for an adopted app answer as those of Talos do."""
+    """The routes that K3s still has for an adopted app answer like those on Talos."""
     comparison = Comparison(context, inventory_of(context), context.subject)
     places = [place for place in comparison.places if place.host is not None and place.host.source_address]
     if not places:
@@ -125,7 +125,7 @@ def k3s_relays_the_app(context: Context) -> CheckResult:
 
 @check(confirms="serves:source", real_case=_CASE, when="moving", reads=("target",), sources="facts/kubernetes#scaling-to-zero")
 def app_was_stopped_on_talos(context: Context) -> CheckResult:
-    """Before an adoption is taken back, the operator has stopped the app on Talos. Otherwise K3s could start a second writer."""
+    """Before an adoption is rolled back, the operator has stopped the app on Talos. Otherwise K3s could start a second writer."""
     workloads = [(member, context.get(member.ref("target")).object) for member in inventory_of(context).members]
     running = [member.name for member, found in workloads if found is not None and not matches(found, stopped_fields(member))]
     running = running or [str(pod["metadata"]["name"]) for pod in pods_of(context, "target")]

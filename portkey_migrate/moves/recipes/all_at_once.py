@@ -51,7 +51,7 @@ from portkey_migrate.traffic.relays.policies import EXPORT_POLICY, admit_exports
 
 def _begin(task: Task, inventory: None) -> Recipe:
     question = (  # `downtime-is-within-limit` adds for how long
-        "All apps stop now, and are not available until Talos runs. To go back: `migrate rollback all`, as long as each machine has its K3s disk."
+        "All apps stop now, and are not available until Talos runs. To go back: `migrate rollback all`, as long as each node has its K3s disk."
     )
     return {
         "done": [
@@ -88,7 +88,7 @@ EXPORT = Method(
     "export-k3s",
     _export,
     nothing_to_undo,  # what was exported stays
-    words={"moves": "saves the objects of K3s in the repository for exports", "back": "the export stays", "data": "none"},
+    words={"moves": "saves the K3s objects in the export repository", "back": "the export stays", "data": "none"},
     kind="task",
     needs_k3s=True,
     expiry_checks=("k3s-objects-are-exported",),
@@ -224,9 +224,9 @@ def at_once(method: Method) -> Method:
         next={"prepared": "stop the app until Talos runs", "protected": "complete the move"},
         words={
             "moves": {
-                "none": "The app stops on K3s. When all machines run Talos, it starts there.",
+                "none": "The app stops on K3s. When all nodes run Talos, it starts there.",
                 "copied": "The files are exported while K3s runs, and restored on Talos.",
-            }.get(data, "The app stops on K3s. When all machines run Talos, it starts there with the same data."),
+            }.get(data, "The app stops on K3s. When all nodes run Talos, it starts there with the same data."),
             "back": {
                 "none": "no data to keep",
                 "copied": "K3s continues with its own files: what was written on Talos is lost",

@@ -98,8 +98,8 @@ def unpin_images(inventory: AppInventory) -> list[Item]:
     if not members:
         return []
     question = (
-        f"Argo CD takes over {listed([f'{member.kind} {member.name}' for member in members])}. An image that Git names by a tag loses the "
-        "digest that the move has added, and its Pods restart once. Continue?"
+        f"Argo CD takes over {listed([f'{member.kind} {member.name}' for member in members])}. Where Git uses a tag, it replaces the "
+        "pinned digest with that tag, so the Pods restart once. Continue?"
     )
     return [Confirm(question), *(step for member in members for step in _unpin(member))]
 
@@ -113,7 +113,7 @@ def _unpin(member: Member) -> list[Item]:
 def note_on_tags(inventory: AppInventory) -> str:
     """For the question before an app without data is switched over."""
     tags = list(dict.fromkeys(image for member in inventory.members for image in member.tagged_images))
-    return f" Talos pulls these tags anew, and may get a newer build than K3s runs: {listed(tags)}." if tags else ""
+    return f" Talos pulls these tags again, and may get a newer image than K3s runs: {listed(tags)}." if tags else ""
 
 
 def carry_last_runs(side: Side, inventory: AppInventory, *, other_has_ended: bool = False) -> list[Item]:

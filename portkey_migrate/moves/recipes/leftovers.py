@@ -37,7 +37,7 @@ class RemoveFromK3s(RemoveTemporary):
         return context.get(ref) if "source" in context.sides else Observation(None)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return super().verify(change, context) if "source" in context.sides else ok("K3s does not answer any more")
+        return super().verify(change, context) if "source" in context.sides else ok("K3s no longer answers")
 
 
 class RemoveEmptyNamespace(RemoveTemporary):
@@ -109,7 +109,7 @@ class DiscardKeptFiles(Step):
         is_late = context.seconds_since(f"began:{self.pod}") > _DISCARD_SECONDS
         late = f"has not ended: {why_it_waits(context.systems['target'], change.ref)}" if is_late else ""
         if failure := "was deleted" if pod is None else failure_of_pod(pod).text or late:
-            what = f"{self.folder} stays in claim {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
+            what = f"{self.folder} stays in PVC {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
             return warn(what, **{LEFTOVER: self.folder})
         return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to end", **{RETRY_AFTER: 5.0})
 

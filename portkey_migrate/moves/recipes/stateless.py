@@ -24,7 +24,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
     (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
     question = Confirm(
-        f"The users of {app.name} are switched over to Talos. No downtime is expected, also not for a rollback. "
+        f"The users of {app.name} are switched over to Talos. No downtime is expected, even for a rollback. "
         f"To go back later: `migrate rollback app {app.name}`.{traffic.note}{arrival.note_on_tags(inventory)} Continue?"
     )
     return {

@@ -361,7 +361,7 @@ STOPPING_METHODS = (
         "singleton",
         Guarantee(data="none", writes="none"),
         30.0,
-        moves="The app ends on K3s, and then starts on Talos. It never runs on both.",
+        moves="The app stops on K3s, and then starts on Talos. It never runs on both.",
         rollback="no data to keep",
     ),
 )

@@ -18,7 +18,7 @@ from portkey_migrate.moves.recorded.copies_back import has_attempt
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 from portkey_migrate.traffic.stand_ins.steps import RemoveStandIns
 
-_IN_OLD_FOLDERS = "The current data is in the old folders."
+_IN_OLD_FOLDERS = "The current data is in the old directories."
 
 
 def is_switchover(row: Row | NewRow) -> bool:
@@ -47,7 +47,7 @@ def switchover_attempted(rows: Iterable[Row]) -> bool:
 def place_of_data(rows: Sequence[Row]) -> str:
     """Where the newest data is after these rows of a move. Users and callers on Talos reach the app there before the switchover."""
     if any(row.item.get("effect") == "stops:machine" for row in rows):
-        return "The app was started on the other machine, so new data may be there." if has_attempt(rows, "starts:machine") else _IN_OLD_FOLDERS
+        return "The app was started on the other node, so new data may be there." if has_attempt(rows, "starts:machine") else _IN_OLD_FOLDERS
     if switchover_attempted(rows):
         return "The switchover was attempted, so new data may be on Talos."
     return "The app was started on Talos, so new data may be there." if has_attempt(rows, "starts:target") else "The current data is on K3s."

@@ -27,7 +27,7 @@ from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 from portkey_migrate.moves.subjects.subjects import Subjects
 
 _STAYS = "It does not go back: change it on K3s if its data needs that"
-_GIT = "After the start, GitOps on K3s applies what Git has today. Changes there can restart the app, and a claim with a new name is empty."
+_GIT = "After the start, GitOps on K3s applies what Git has today. Changes there can restart the app, and a PVC with a new name is empty."
 
 
 @dataclass
@@ -87,7 +87,7 @@ class ChangedApp:
         for build in new:
             self.say({"event": "note", "text": forecast(context, build)})
         is_at_risk = any(is_unprotected(context, build) for build in new)
-        return "Warning: without the digest above, K3s runs an older build on the newer data." if is_at_risk else ""
+        return "Warning: without the digest above, K3s runs an older image on the newer data." if is_at_risk else ""
 
     def _with_pulls(self, rows: Sequence[NewRow]) -> list[NewRow]:
         """The tags are pulled after the other images, while Talos still serves."""

@@ -47,14 +47,14 @@ def refuse_app_without_way_back(subjects: Subjects, subject: Subject) -> None:
         return
     answer = way_back_of(subjects, subject)
     if answer.way is Way.DESTROYED:
-        why = f"{answer.why}, and its disk with K3s is erased" if answer.why else "a disk that K3s needs is erased"
+        why = f"{answer.why}, and its K3s disk is erased" if answer.why else "a disk that K3s needs is erased"
         raise Refused(f"{subject.id} can no longer be rolled back to K3s", why=why, hint="migrate status")
 
 
 def why_no_rollback(subjects: Subjects, subject: Subject, back_to: str) -> str:
     """What is known to have made a rollback impossible, or ""."""
     if subject.kind == "node":
-        return "Talos has erased its disk with K3s" if k3s_disk_of(subjects, subject) is K3sDisk.ERASED else ""
+        return "Talos has erased its K3s disk" if k3s_disk_of(subjects, subject) is K3sDisk.ERASED else ""
     step = subjects.step_without_undo(subject, back_to)
     return f"{step} has no undo" if step else ""
 

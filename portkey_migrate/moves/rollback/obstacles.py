@@ -75,7 +75,7 @@ def _other_users(context: Context) -> Iterator[CheckResult]:
                 stop = Fix(to_copy=KUBECTL.line(context, side, namespace, verb, f"{kind.lower()}/{metadata['name']}", *options))
                 reminder = Fix(f"`migrate` will not start {kind} {metadata['name']} again. Do that when the app has returned to {CLUSTERS[side]}")
                 fixes = [stop, reminder] if kind in _STOPS else [stop]
-                yield block(f"{kind} {metadata['name']} on {CLUSTERS[side]} also mounts claim {claims}", fixes)
+                yield block(f"{kind} {metadata['name']} on {CLUSTERS[side]} also mounts PVC {claims}", fixes)
     yield from (block(user, "end it on K3s") for user in (*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)))
 
 
@@ -88,7 +88,7 @@ def _start_on_k3s(context: Context, member: Member, *, may_wait: bool) -> Iterat
         volumes = [volume.volume for volume in inventory_of(context).volumes if volume.namespace == member.namespace and volume.claim in claims]
         reasons = {node["metadata"]["name"]: _why_not(context, spec, volumes, node) for node in context.list("source", "Node")}
         if all(reasons.values()):
-            what = f"no node of K3s can run {name}: {', '.join(f'{node} ({reason})' for node, reason in reasons.items())}"
+            what = f"no K3s node can run {name}: {', '.join(f'{node} ({reason})' for node, reason in reasons.items())}"
             yield _without_a_node(context, what, may_wait=may_wait)
     template = pod_spec(member.kind, workload)
     needed = [(kind, setting) for kind in ("Secret", "ConfigMap") for setting, optional in settings_of(template, kind) if not optional]
@@ -98,7 +98,7 @@ def _start_on_k3s(context: Context, member: Member, *, may_wait: bool) -> Iterat
 
 
 def _without_a_node(context: Context, what: str, *, may_wait: bool) -> CheckResult:
-    advice = "uncordon a node of K3s, remove its taint, make room on it, or roll back a machine"
+    advice = "uncordon a K3s node, remove its taint, free capacity on it, or roll back a node"
     if records_of_drains(context):
         if may_wait:
             return warn(f"{what}. It is down until its node is rolled back too")

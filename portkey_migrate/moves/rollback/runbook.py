@@ -53,7 +53,7 @@ class Runbook:
             *self._warnings(),
         ]
         if self._script is not None and any(map(self._guards, self._items)):
-            paragraphs.append("First save the script that the steps call. Work in one folder outside Git, because files of the app can go there.")
+            paragraphs.append("First save the script that the steps call. Work in one directory outside Git, because the app's files can go there.")
             save = f"cat > {shell_word(self._script.file)} <<'END_OF_SCRIPT'"
             paragraphs.append("\n".join(["```", save, *self._script.lines(self.systems), "END_OF_SCRIPT", "```"]))
         for n, (row, item) in enumerate(zip(self.rows, self._items, strict=True), 1):
@@ -74,7 +74,7 @@ class Runbook:
         if any(isinstance(item, MountOnK3s) for item in self._items):
             yield "Warning: no command here moves a data disk. Once the app has stopped, unmount its disks on Talos, and mount them on K3s."
         if any(row.item.get("effect") == "stops:target" for row in self.rows):
-            yield "No command here carries a changed Secret, ConfigMap, workload or claim back. Make such changes on K3s before the app starts."
+            yield "No command here carries a changed Secret, ConfigMap, workload or PVC back. Make such changes on K3s before the app starts."
 
     def _step(self, row: NewRow, item: Item) -> Iterator[str]:
         """The title of a step, and then its paragraphs."""

@@ -48,7 +48,7 @@ from portkey_migrate.systems.kube import kube_of
 TALOS_IS_OFF, WITHOUT_COPY, OVERWRITE = "--talos-is-off", "--without-copy", "--overwrite"
 KEEP_IN_VOLUME = "--keep-in-volume"
 _PURPOSES = {TALOS_IS_OFF: Purpose.WITHOUT_TALOS, WITHOUT_COPY: Purpose.WITHOUT_COPY, KEEP_IN_VOLUME: Purpose.KEEPS_IN_VOLUME}
-_ARRIVALS = "What has been copied back so far is kept. If no other claim can take it, it stays in the volume, where the app will see it."
+_ARRIVALS = "What has been copied back so far is kept. If no other PVC can hold it, it stays in the volume, where the app will see it."
 _WATCHER_TIMEOUT = 120.0  # seconds; Ceph stops listing a dead client after 30 (facts/ceph#frozen-writers)
 
 
@@ -119,13 +119,13 @@ class RollbackNeeds:
             silent -= {node["metadata"]["name"] for node in context.list("target", "Node") if is_node_ready(node)}
             if silent:
                 raise Refused(
-                    f"{self.subject.id} has a Pod on {', '.join(sorted(silent))}, and that node of Talos is not ready",
+                    f"{self.subject.id} has a Pod on {', '.join(sorted(silent))}, and that Talos node is not ready",
                     why="It may still write. Start the machine again, or switch it off. If it will not return, also delete its node",
                     hint=(Hint(self._command, "when the node is ready"), f"{self._command} {TALOS_IS_OFF}"),
                 )
         if missing := self._deleted_claims(rows):
             raise Refused(
-                f"{self.subject.id} cannot be copied back: claim {', '.join(missing)} was deleted on Talos",
+                f"{self.subject.id} cannot be copied back: PVC {', '.join(missing)} was deleted on Talos",
                 why="K3s still has its files from before the move. "
                 'To keep the newer ones, see "A claim was deleted on Talos" in docs/reference/volumes.md',
                 hint=f"{self._command} {WITHOUT_COPY}",
@@ -200,7 +200,7 @@ class RollbackNeeds:
     def _overwrite(self, rows: Sequence[NewRow], changes: ChangedApp) -> list[NewRow]:
         claims = ", ".join(sorted({step.label for row in rows if (step := copy_back(row)) is not None}))
         warning = (
-            f"Warning: the copy back overwrites claim {claims} on K3s, and saves nothing of what it replaces. If Talos fails before the copy "
+            f"Warning: the copy back overwrites PVC {claims} on K3s, and saves nothing of what it replaces. If Talos fails before the copy "
             "has ended, K3s has neither the old files nor the new ones."
         )
         self._confirm_copy_back(rows, changes, warning, OVERWRITE)
@@ -209,7 +209,7 @@ class RollbackNeeds:
     def _keep_in_volumes(self, rows: Sequence[NewRow], changes: ChangedApp) -> list[NewRow]:
         claims = sorted({step.label for row in rows if (step := copy_back(row)) is not None})
         warning = (
-            f"Warning: the copy back keeps what it replaces or deletes in claim {', '.join(claims)} itself. "
+            f"Warning: the copy back keeps what it replaces or deletes in PVC {', '.join(claims)} itself. "
             "The app will see these old files, and may serve or sync them."
         )
         self._confirm_copy_back(rows, changes, warning, KEEP_IN_VOLUME)
@@ -222,10 +222,10 @@ class RollbackNeeds:
 
     def _refuse_half_overwritten(self, claims: Sequence[str], *, can_be_completed: bool) -> None:
         """Without the files of Talos the rollback goes on as far as it can, so that it has an end: the restore stops at the mark of the volume."""
-        what = f"claim {', '.join(claims)} on K3s was partly overwritten, and its earlier files were not saved"
+        what = f"PVC {', '.join(claims)} on K3s was partly overwritten, and its earlier files were not saved"
         if can_be_completed:
-            raise Refused(what, why="Only the rest of the copy back makes it whole", hint=f"{self._command} {OVERWRITE}")
-        self.say({"event": "note", "text": f"Warning: {what}. {self.subject.name} does not start before you have restored a backup."})
+            raise Refused(what, why="Only the rest of the copy back makes it complete", hint=f"{self._command} {OVERWRITE}")
+        self.say({"event": "note", "text": f"Warning: {what}. {self.subject.name} will not start until you have restored a backup."})
 
     def _refuse_emptied_clusters(self, rows: Sequence[NewRow]) -> None:
         """The rollback would stop the only database that has data, and then have none to start."""
@@ -233,7 +233,7 @@ class RollbackNeeds:
         if emptied := sorted({step.cluster for step in steps if lacks_data(self.context.get(step.on("source")).object)}):
             raise Refused(
                 f"cluster {', '.join(emptied)} on K3s was emptied for the copy back, and has no data to start on",
-                why="Let its first copy end, or give it its released volume again: see docs/reference/databases.md#cloudnativepg",
+                why="Let its first copy finish, or give it its released volume again: see docs/reference/databases.md#cloudnativepg",
                 hint=self._command,
             )
 
@@ -247,8 +247,8 @@ class RollbackNeeds:
         places = ((inventory.address_of(host, "target"), host) for host in inventory.hosts if host.protocol == HTTP) if inventory is not None else ()
         if address := next((address for address, host in places if address and _answers(context, address, host)), ""):
             what = f"Talos is not off: its API server is silent, but {self.subject.name} answers at {address}"
-            raise Refused(what, why="The app can still write there. Switch off all machines of Talos", hint=f"{self._command} {TALOS_IS_OFF}")
-        return "all machines of Talos are"
+            raise Refused(what, why="The app can still write there. Switch off all Talos nodes", hint=f"{self._command} {TALOS_IS_OFF}")
+        return "all Talos nodes are"
 
     def _silent_nodes(self) -> list[str]:
         """The nodes of the app's Pods and volumes that are not ready, or were deleted."""
@@ -283,8 +283,8 @@ class RollbackNeeds:
         stopped = min((row.sent_at for row in started if row.sent_at and row.item.get("effect") == "stops:source"), default=None)
         return (
             f"Warning: {self.subject.id} starts on K3s with its files from {f'{stopped:%a %Y-%m-%d %H:%M} UTC' if stopped else 'before the move'}. "
-            f"What it has written since to claim {', '.join(claims)} is not copied back, and stays on Talos."
-            + (f" Claim {', '.join(sorted(returned))} was copied back already, and keeps its newer files." if returned else "")
+            f"What it has written to PVC {', '.join(claims)} since then is not copied back, and stays on Talos."
+            + (f" PVC {', '.join(sorted(returned))} was already copied back, and keeps its newer files." if returned else "")
         )
 
     def _second_writer(self) -> str:
@@ -328,11 +328,11 @@ def before_talos_returns(subject: Subject, rows: Sequence[Row], inventory: Inven
         lines.append(
             f"Until then, Talos starts {subject.name} by itself when it is switched on, "
             + (
-                "and would write to the same data as K3s. Before you switch it on, deny its machines access to the storage."
+                "and would write to the same data as K3s. Before you switch it on, deny its nodes access to the storage."
                 if shares_data
-                else "beside K3s. Callers on Talos reach it there, and so do users whose name or address leads to Talos."
+                else "beside K3s. Callers on Talos reach it there, and so do users whose DNS name or IP address points to Talos."
                 + (" What they write there does not come back to K3s." if copies_data else "")
-                + " Keep users from Talos until then, and Talos from the internet if the app also works without requests."
+                + " Until then, keep users away from Talos, and keep Talos off the internet if the app also works without requests."
             )
         )
     elif steps := [name.removeprefix("undo-") for name in names if name.startswith("undo-")]:

@@ -101,7 +101,7 @@ def read_outline(context: Context, namespace: str, limit: int) -> Draft:
         limit,
         {},
         tuple(f"the token {key.name}" for key, is_token in settings.items() if is_token),
-        tuple(f"Claim {volume.label} was empty, because {obstacle}" for volume, obstacle in obstacles.items() if obstacle),
+        tuple(f"PVC {volume.label} was empty, because {obstacle}" for volume, obstacle in obstacles.items() if obstacle),
         _patience(context) if side == "target" else seconds_for_pods(context),
         lacks_mounts=any(pod.lacks for pod in pods) or any(settings.values()),
         start_on_k3s=_start_on_k3s(context),
@@ -203,9 +203,9 @@ def _needs(context: Context, pods: Sequence[AppPod], services: Mapping[ObjectKey
     """What the objects of the app name outside the trial. An app can make its first call there long after its start."""
     inventory, assignment = inventory_of(context), read_assignment(context)
     yield from (lack for pod in pods for lack in pod.lacks)
-    yield from (f"the rights of {key.kind} {key.name}" for key in map(ObjectKey.parse, inventory.owned) if key.kind.endswith("RoleBinding"))
+    yield from (f"the permissions of {key.kind} {key.name}" for key in map(ObjectKey.parse, inventory.owned) if key.kind.endswith("RoleBinding"))
     if any(pod.spec.get("dnsPolicy") in ("Default", "None") for pod in pods):
-        yield "the name servers of its `dnsPolicy`"
+        yield "the DNS servers of its `dnsPolicy`"
     known = {key.name for key in services}
     running = (ObjectKey(member.kind, member.namespace, member.name) for member in inventory.members if not is_off(member))
     workloads = [key for key in running if key.kind != "CronJob" and key not in left_out]

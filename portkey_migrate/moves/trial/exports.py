@@ -49,7 +49,7 @@ class MeasureRoom(TrialStep):
         if needed <= report["spare"]:
             return ok(f"{mebibytes(needed)} of {mebibytes(report['spare'])}")
         return block(
-            f"a copy of claim {self.claim} needs {mebibytes(needed)}, and K3s can spare {mebibytes(max(report['spare'], 0))} "
+            f"a copy of PVC {self.claim} needs {mebibytes(needed)}, and K3s can spare {mebibytes(max(report['spare'], 0))} "
             f"beside the reserve for the live apps. {SMALLER_COPY}"
         )
 

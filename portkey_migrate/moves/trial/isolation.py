@@ -59,9 +59,9 @@ def read_isolation(context: Context, side: Side) -> Isolation:
     service = context.get(dns).object
     if service is None or not value_at(service, "spec.selector"):
         raise Blocked(f"{CLUSTERS[side]} has no Service kube-system/kube-dns with a selector, so a trial would have no DNS")
-    outside = dict.fromkeys(_api_servers(context, "source"), "the API server of K3s")
+    outside = dict.fromkeys(_api_servers(context, "source"), "the K3s API server")
     if side == "target":
-        outside |= dict.fromkeys(_api_servers(context, side), "the API server of Talos")
+        outside |= dict.fromkeys(_api_servers(context, side), "the Talos API server")
     else:
         outside |= dict.fromkeys(_export_server(context), "the server for exports")
     for pod in ready_pods_behind(context, dns)[:1]:
@@ -91,7 +91,7 @@ def _refuse_policies_of_the_cluster(context: Context, side: Side) -> None:
                 f"`migrate` may not list {kind} on {CLUSTERS[side]}, which could let a trial out", why="apply the roles that `migrate roles` prints"
             )
         for policy in filter(lets_out, policies):
-            raise Blocked(f"{kind.partition('.')[0]} {policy['metadata']['name']} allows connections out, so a trial may not be cut off")
+            raise Blocked(f"{kind.partition('.')[0]} {policy['metadata']['name']} allows outgoing connections, so a trial may not be cut off")
 
 
 def lets_out(policy: Mapping[str, Any]) -> bool:

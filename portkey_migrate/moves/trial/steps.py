@@ -78,7 +78,7 @@ class MakeTrialNamespace(Step):
             kubectl = KUBECTL.line(context, self.side, "")
             name = shell_word(self.trial)
             fix = f"If it is left from another trial: {kubectl} -n {name} delete pods --all && {kubectl} delete namespace {name}"
-            raise Blocked(f"{CLUSTERS[self.side]} has a namespace {self.trial} already", why=fix)
+            raise Blocked(f"{CLUSTERS[self.side]} already has a namespace {self.trial}", why=fix)
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
@@ -140,7 +140,7 @@ class TrialStep(Step):
         for kind in ("NetworkPolicy", "CiliumNetworkPolicy.cilium.io"):
             for policy in filter(lets_out, readable(context, self.side, kind) or ()):
                 if policy["metadata"]["namespace"] == self.trial and not value_at(policy, MADE_BY_FIELD):
-                    return f"the new namespace has got the policy {policy['metadata']['name']}, which allows connections out"
+                    return f"the new namespace has the policy {policy['metadata']['name']}, which allows outgoing connections"
         return ""
 
     def shortage_in(self, context: Context, pod: str, report: Mapping[str, Any]) -> CheckResult | None:
@@ -412,7 +412,7 @@ def _lack_of_room(context: Context, side: Side, pods: Mapping[str, Pod]) -> Chec
     """A Pod without a node says nothing about the app. In the move it has its priority and its real volumes, and a check of its own."""
     for name, pod in pods.items():
         if has_no_node(pod) or value_at(pod, "status.phase") == "Failed":
-            text = f"{CLUSTERS[side]} has no place for Pod {name}: {'; '.join(problems_of(pod))}"
+            text = f"{CLUSTERS[side]} cannot schedule Pod {name}: {'; '.join(problems_of(pod))}"
             return block(text) if context.seconds_since(f"no-room:{name}") > PATIENCE / 4 else not_yet(text, **_pause(context, name))
     return None
 

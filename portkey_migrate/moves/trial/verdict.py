@@ -91,7 +91,7 @@ class Sighting:
             *self.left_out,
             *([f"It has tried to reach {listed(self.calls, _NAMED)}, from which a trial is cut off"] if self.calls else []),
             *(
-                ["The network has rejected one of its calls, as it does with each that leaves a trial"]
+                ["The network rejected one of its calls, as it does with every call that leaves a trial"]
                 if self.was_rejected and not self.calls
                 else []
             ),
@@ -137,7 +137,7 @@ def _result(seen: Sighting, patience: float) -> TrialResult | None:
         return TrialResult(FAILED, None, (*problems, *seen.causes, *no_excuse))
     unclear = [f"{text}, which cannot be compared without its route" for text in seen.places("unclear")]
     alike = [place for place, expected, answer in seen.answers if expected.compare(answer.status) == "alike"]
-    ready = "Only some of its Pods were tried. They got ready" if seen.left_out else "Its Pods got ready"
+    ready = "Only some of its Pods were tried. They became ready" if seen.left_out else "Its Pods became ready"
     works = f"{ready}, and it answered as on K3s at {listed(alike)}" if alike else f"{ready}. No answer was compared"
     if seen.cut_off:
         return TrialResult(INCONCLUSIVE, None, (f"A trial runs without the app's policies. With them, {seen.cut_off}", works, *seen.not_reached))

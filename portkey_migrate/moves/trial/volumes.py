@@ -52,7 +52,7 @@ def why_not_copied(volume: Volume, context: Context) -> str:
         return "only one Pod can mount it"
     policies = {policy["metadata"]["name"]: policy["spec"] for policy in context.list("source", "NetworkPolicy", volume.namespace)}
     is_shut_in = any("Egress" in spec.get("policyTypes", ()) and not spec.get("podSelector") for spec in policies.values())
-    return "a NetworkPolicy on K3s lets no copy out" if is_shut_in and COPY_POLICY not in policies else ""
+    return "a NetworkPolicy on K3s blocks outgoing copies" if is_shut_in and COPY_POLICY not in policies else ""
 
 
 def why_not_restored(volume: Volume, limit: int, context: Context) -> str:
@@ -82,8 +82,8 @@ def spec_of_copy(volume: Volume, limit: int, context: Context, side: Side) -> di
     name = next((name for name in wanted if name in classes and name not in waiting and creates_new_volumes(classes[name])), None)
     if name is None:
         raise Blocked(
-            f"no StorageClass of {CLUSTERS[side]} is certain to give the copy of claim {volume.namespace}/{volume.claim} a new volume",
-            why="its own class or the default one has to create a folder or a disk for each claim, and must have no unbound PersistentVolume",
+            f"no StorageClass on {CLUSTERS[side]} is certain to give the copy of PVC {volume.namespace}/{volume.claim} a new volume",
+            why="its own StorageClass or the default one has to create a directory or a disk for each PVC, and must have no unbound PV",
         )
     is_shared = name == real.get("storageClassName") and "ReadWriteMany" in real["accessModes"]
     size = min(value_of(value_at(real, "resources.requests.storage") or "1Gi"), max(2 * limit, GIB))
@@ -133,7 +133,7 @@ class CopyForTrial(CopyVolume):
         if size <= self.limit:
             node = value_at(context.get(self._pass.writer).object, "spec.nodeName")
             return ok(mebibytes(size), **{FILLED_ON: {self._pass.written_claim.name: node}})
-        text = f"Claim {self.label} was empty, because {_too_large(size)}"
+        text = f"PVC {self.label} was empty, because {_too_large(size)}"
         return ok("too large, left empty", **({STARTS_EMPTY: text} if self.copy == FIRST else {}))
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:

@@ -116,7 +116,7 @@ class TrialRun:
         if not self.is_requested and self.side == "source" and not enforcement_on_k3s(context).program:
             raise Blocked("K3s does not enforce NetworkPolicies, which cut a trial off")
         if not self.is_requested and self.side == "target" and policy_enforcer(context, "target") == "":
-            raise Blocked("no program on Talos is known to enforce NetworkPolicies, which cut a trial off")
+            raise Blocked("nothing on Talos is known to enforce NetworkPolicies, which cut a trial off")
         if lacking := [*map(str, not_granted(context, FOR_TRIAL if self.side == "target" else FOR_TRIAL_ON_K3S))]:
             raise Blocked(f"missing permissions: {listed(lacking)}", why=f"{APPLY_ROLES}, with their rules for `migrate try`", hint="migrate roles")
         return context

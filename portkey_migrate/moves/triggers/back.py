@@ -156,7 +156,7 @@ class Rollback(_Back):
             rows = [row for row in rows if not isinstance(stored_items.from_data(row.item), Question)]  # `k3s-disk-is-whole` asks it
         return keeping_in_volumes(rows, self._exposures), first
 
-    @Rule("k3s-disk-is-whole", "If Talos may have erased the disk with K3s, the old system starts from it", only_if_clear=True, asks=True)
+    @Rule("k3s-disk-is-whole", "If Talos may have erased the K3s disk, the old system starts from it", only_if_clear=True, asks=True)
     def k3s_disk_is_whole(self) -> None:
         prove_k3s_disk(self.subjects, self.subject, self.execution.say, f"migrate rollback {arguments(self.subject.id)}")
 
@@ -174,7 +174,7 @@ class Rollback(_Back):
     def undos_are_known(self) -> None:
         refuse_rollback_that_skips(self.subjects, self.subject, [self.dest, *self.later_parts])
 
-    @Rule("talos-can-be-changed", "The cluster, the nodes and the claims that the rollback needs are there", only_if_clear=True)
+    @Rule("talos-can-be-changed", "The cluster, the nodes and the PVCs that the rollback needs are there", only_if_clear=True)
     def talos_can_be_changed(self) -> None:
         if self._needs is not None:
             self._needs.refuse_unmet(self.rows()[0])
@@ -183,7 +183,7 @@ class Rollback(_Back):
     def nobody_needs_it(self) -> None:
         _refuse_while_needed(self.subjects, self.subject)
 
-    @Rule("rollback-is-safe", "The checks pass that the move has stored with its rollback", only_if_clear=True)
+    @Rule("rollback-is-safe", "The checks that the move stored with its rollback pass", only_if_clear=True)
     def rollback_is_safe(self) -> None:
         ids = self.method.rollback_checks
         if self.subjects.switchover_attempted(self.subject):
@@ -263,7 +263,7 @@ class Rollback(_Back):
             self.subject, amount, downtime, started_rows, self.method, wait, source_is_ready=self._source_is_ready, also=also
         )
         if self.later_parts and GIT_TAKES_OVER in self.subjects.plan.tasks and self.subjects.reached(f"task/{GIT_TAKES_OVER}", "done"):
-            question = f"If Talos' folder in Git has the app, this stops at {self.dest} until you run `migrate git` and commit. {question}"
+            question = f"If the Talos directory in Git has the app, this stops at {self.dest} until you run `migrate git` and commit. {question}"
         ask(self.subjects, f"{warning} Apart from that: {question}" if warning else question, command, typed=bool(warning), otherwise=command)
 
     def _measure_written(self) -> str:

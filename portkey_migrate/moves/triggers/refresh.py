@@ -55,7 +55,7 @@ class Refresh(Advance):
             raise Refused(f"missing permissions: {listed(lacking)}", why=APPLY_ROLES, hint="migrate roles")
         for found in self.outdated:
             self.execution.say({"event": "note", "text": f"{found.text}."})
-        ask(self.subjects, "Bring these up to date? Connections that are open end with a replaced Pod.", "migrate refresh")
+        ask(self.subjects, "Bring these up to date? Open connections to a replaced Pod are closed.", "migrate refresh")
 
     def record(self) -> None:
         self._recipe = {self.dest: [*map(MakeDetour, SIDES), *(step for found in self.outdated for step in found.steps)]}

@@ -154,7 +154,7 @@ class GiveUpRollback(_OfRelocation):
         machines = first.origins if self.dest == self.life.first else first.machines
         question = (
             f"The rollback of {self.subject.id} has stopped. If you give it up, the volumes of {first.destination.app} stay on {listed(machines)}, "
-            f"and the task is {self.dest}, also if the app does not start there. Give the rollback up?"
+            f"and the task is {self.dest}, even if the app does not start there. Give the rollback up?"
         )
         ask(self.subjects, question, f"migrate advance {arguments(self.subject.id)}", otherwise=self._command)
 

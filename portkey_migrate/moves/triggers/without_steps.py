@@ -133,7 +133,7 @@ class Adopt(_ByHand):
         if "source" in self._context.sides and inventory is not None and inventory.fence("source") == NO_FENCE:
             warnings.append("No fence is possible on K3s, so make sure that neither GitOps nor a person starts it there again.")
         if self.subjects.started_rows(self.subject, self.life.first):
-            warnings.append("The rest of its move is yours: on Talos, resume its GitOps, remove pinned digests from its images, and set up backups.")
+            warnings.append("Finish its move yourself: on Talos, resume its GitOps, remove pinned digests from its images, and set up backups.")
         for change in compare(Record(self.subjects.journal, self.subject.id), self._context):
             self.execution.say({"event": "note", "text": f"Warning: {change.text}."})
         losses = [

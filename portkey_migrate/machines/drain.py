@@ -92,9 +92,9 @@ class Drain(_OfDrain):
         if not waiting:
             return ok(f"no Pod is left on {self.node}")
         return not_yet(
-            f"{count(len(waiting), 'Pod has', 'Pods have')} not ended: {', '.join(waiting[:5])}",
+            f"{count(len(waiting), 'Pod has', 'Pods have')} not terminated: {', '.join(waiting[:5])}",
             Ref(self.side, "Drain", "", ""),
-            "Pods to end",
+            "Pods to terminate",
             left=waiting,
             **{SEND_AGAIN: bool(left["pods"])},  # such as a Pod that Longhorn has released
         )
@@ -152,11 +152,11 @@ def k3s_is_unused(plan: Plan, assignment: Assignment, reached: Callable[[str, st
     causes=("order",),
 )
 def pods_fit_on_other_nodes(context: Context) -> CheckResult:
-    """All Pods of the node fit on the nodes that stay, except for those that the plan accepts to wait."""
+    """All Pods of the node fit on the remaining nodes, except for those that the plan allows to wait."""
     if context.node is None:
         return unknown("the node is not known here", cluster="source")
     if context.machine is not None and context.machine.is_last_server:
-        return ok("K3s ends with this machine, so its Pods do not move", cluster="source")
+        return ok("K3s is decommissioned with this node, so its Pods do not move", cluster="source")
     moving = pods_on(context, context.node.name)
     places = [other for other in places_of(context, "source") if ObjectMeta(other.node).name != context.node.name]
     bound = [(pod, device) for pod in moving if (device := device_of(pod))]
@@ -172,7 +172,7 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
         findings = []
         for pod, _ in refused:
             findings += _unaccepted_waits(pod, context.node, context)
-        refusal = block(f"these Pods fit on no other node of K3s: {_with_reasons(refused)}", "move these apps first", **values)
+        refusal = block(f"these Pods fit on no other K3s node: {_with_reasons(refused)}", "move these apps first", **values)
         return judged(context.plan, sorted(findings, key=str), refusal)
     if waiting:
         return warn(f"these Pods will wait, as the plan accepts: {_with_reasons(waiting)}", **values)
@@ -188,7 +188,7 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     foresees=True,
 )
 def waiting_apps_can_move(context: Context) -> CheckResult:
-    """Records the answers and images of the apps that may wait, for their moves. None loses the only node of a database."""
+    """Records the answers and images of the apps that may wait, for their moves. No database loses the only node it can run on."""
     node = context.node
     records = {}
     pods = []
@@ -205,7 +205,7 @@ def waiting_apps_can_move(context: Context) -> CheckResult:
         for member in (member for member in inventory.members if member.label in databases or member.kind == POSTGRES_CLUSTER):
             if any(name_of(pod) in bound for pod in context.pods(member.ref("source"))):
                 what = f"{app} could not move after this drain: its database {member.name} has to run on K3s for that, and selects only this node"
-                return block(what, f"let {member.kind} {member.name} run on another node of K3s too", cluster="source")
+                return block(what, f"let {member.kind} {member.name} run on another K3s node too", cluster="source")
         answers = {entry.place.key: entry.answer.stored() for entry in read_answers(context, inventory)[0] if not entry.has_failed}
         records[f"app/{app}"] = {"answers": answers, "digests": digests_of(pods)}
     return ok(f"recorded {listed([*records])}" if records else "no app will wait", cluster="source", **{RECORDED_ANSWERS: records})
@@ -240,7 +240,7 @@ def _closed_windows(restarted: Sequence[tuple[str, Mapping[str, Any]]], node: No
     foresees=True,
 )
 def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (one for each verdict)
-    """Each Pod of the node has a controller, which creates it again on another node. One that must be restarted for that is in its window."""
+    """Each Pod of the node has a controller, which recreates it on another node. A Pod that must be restarted for that is within its window."""
     if context.node is None:
         return unknown("the node is not known here", cluster="both")
     # The node is in one of the clusters: a rollback drains it on the target.
@@ -251,8 +251,8 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
     if alone:
         pods = ((side, ObjectMeta(pod)) for side, pod in moving if not controller_of(pod))
         deletions = [Fix(to_copy=KUBECTL.line(context, side, pod.namespace, "delete", f"pod/{pod.name}")) for side, pod in pods]
-        remedy = [Fix("run each that you need as a Deployment. Then delete these Pods:"), *deletions]
-        return block(f"no controller creates these Pods again: {', '.join(alone)}", remedy, **values)
+        remedy = [Fix("run each one that you need as a Deployment. Then delete these Pods:"), *deletions]
+        return block(f"no controller recreates these Pods: {', '.join(alone)}", remedy, **values)
     blocked = [
         (side, pod) for side, pod in moving if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
     ]
@@ -260,7 +260,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         deployments = (f"deploy/{ObjectMeta(pod).labels.get('app')}" for pod in protected)
         side = next(side for side, pod in blocked if pod is protected[0])
         fix = Fix(to_copy=KUBECTL.line(context, side, protected[0]["metadata"]["namespace"], "scale", *deployments, "--replicas=2"))
-        return block(f"Longhorn lets these Pods go only if each has a second one: {listed([*map(name_of, protected)])}", fix, **values)
+        return block(f"Longhorn lets these Pods be evicted only if each has a second replica: {listed([*map(name_of, protected)])}", fix, **values)
     is_drained = not context.key and not (context.machine is not None and context.machine.is_last_server)
     if is_drained and "source" in sides and (refusal := refusal_of_settings(context, context.node.name)):
         return refusal

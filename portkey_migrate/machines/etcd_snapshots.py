@@ -32,7 +32,7 @@ ETCD_SNAPSHOT_TASKS = tuple(
         name,
         forward,
         _back,
-        words={"moves": f"saves a snapshot of {cluster}'s etcd in the folder `etcd-snapshots`", "back": "the snapshot stays", "data": "none"},
+        words={"moves": f"saves a snapshot of {cluster}'s etcd in the directory `etcd-snapshots`", "back": "the snapshot stays", "data": "none"},
         kind="task",
         needs_k3s=cluster == "K3s",
         expires_after=_DAY,

@@ -31,10 +31,10 @@ def refusal_of_settings(context: Context, machine: str) -> CheckResult | None:
     stuck = [volume for volume, nodes in by_volume.items() if machine in nodes and staying.issubset(nodes)]
     if not stuck or (staying and settings[names.SHARES_NODES] == "true"):
         return None
-    what = f"no other machine can take the replica of {listed(_claims(k3s, stuck) or stuck)} on {machine}"
+    what = f"no other node can take the replica of {listed(_claims(k3s, stuck) or stuck)} on {machine}"
     if settings[names.DRAIN_POLICY] == "block-for-eviction":
         fix = _change_setting(context, k3s, names.DRAIN_POLICY)
-        return block(f"{what}, and Longhorn's {names.DRAIN_POLICY} lets the drain wait for that", fix, cluster="source")
+        return block(f"{what}, and Longhorn's {names.DRAIN_POLICY} makes the drain wait for that", fix, cluster="source")
     if settings[names.DEGRADED] == "false":
         fix = _change_setting(context, k3s, names.DEGRADED)
         return block(f"{what}, and with its setting {names.DEGRADED}, Longhorn would not attach such a volume again", fix, cluster="source")
@@ -66,7 +66,7 @@ def eviction_lines(kubectl: str, replicas: Sequence[Object], machines: Sequence[
         f"  patch nodes.longhorn.io {shell_line(machines)} --type=merge -p \\",
         """  '{"spec":{"allowScheduling":false,"evictionRequested":true}}'""",
     ]
-    advice = "let Longhorn rebuild the replicas on other machines while the apps run, and wait until it has finished:"
+    advice = "let Longhorn rebuild the replicas on other nodes while the apps run, and wait until it has finished:"
     return [Fix(advice), *(Fix(to_copy=line) for line in lines)]
 
 

@@ -24,7 +24,7 @@ from portkey_migrate.systems.talos.network import main_card
 
 # ---- the disks, for `convert` and `convert-stopped` ----
 
-_KEEP_K3S = "The machine can then not return to K3s. To keep K3s, set `install-disk` in the plan to another disk."
+_KEEP_K3S = "The machine then cannot return to K3s. To keep K3s, set `install-disk` in the plan to another disk."
 
 
 def _erased(machine: NodeInventory) -> list[Disk]:
@@ -45,13 +45,13 @@ def keep_k3s_disk(node: Node, machine: NodeInventory) -> list[Item]:
     disks = _erased(machine)
     named = " or ".join(map(str, disks)) or "the disk"
     if _destroys_k3s(node, machine):
-        return [Confirm(f"Talos will replace K3s on {named} of {node.name}, and erase all that is on it. {_KEEP_K3S}", typed=True)]
+        return [Confirm(f"Talos will replace K3s on {named} of {node.name}, and erase everything on it. {_KEEP_K3S}", typed=True)]
     if not disks:
         return [Question(f"Talos will be installed on {node.install_disk} of {node.name}. Is K3s on another disk?")]
     if any(disk.content for disk in disks):
         mounted = " K3s starts again only if its system does not need these mounts." if any(disk.mounts for disk in disks) else ""
-        return [Confirm(f"Talos will erase all that is on {named} of {node.name}. The disk with K3s is kept.{mounted}", typed=True)]
-    return [Confirm(f"Talos will be installed on {named} of {node.name}. The disk with K3s is kept. Continue?")]
+        return [Confirm(f"Talos will erase everything on {named} of {node.name}. The K3s disk is kept.{mounted}", typed=True)]
+    return [Confirm(f"Talos will be installed on {named} of {node.name}. The K3s disk is kept. Continue?")]
 
 
 def start_in_maintenance(node: Node, machine: NodeInventory) -> list[Item]:
@@ -60,16 +60,16 @@ def start_in_maintenance(node: Node, machine: NodeInventory) -> list[Item]:
         return [*replace_efi_disk(node.vm, machine), *prepare_for_talos(node.vm), PowerOn(node.vm)]
     card = main_card(machine.hardware, machine.address) if machine.hardware is not None else None
     mac = node.mac or (card.mac if card is not None else "")
-    address = f"It must have the address {machine.address}: reserve that{f' for {mac}' if mac else ''} in your DHCP server."
+    address = f"It must have the IP address {machine.address}: reserve it{f' for {mac}' if mac else ''} in your DHCP server."
     if node.board:  # it usually has no screen
         swap = f"Take the card or disk with K3s out of {node.name}, and keep it for a rollback. Put in the {boards.medium_of(node)} with Talos"
         other_mac = f" {boards.LOOK_FOR_ANOTHER_MAC}." if boards.may_change_its_mac(node) else ""
         return [Question(f"{swap}, and switch the board on. {address}{other_mac} Is it on?")]
-    order = "" if _destroys_k3s(node, machine) else " Put the disk for Talos before that of K3s in the boot order."
+    order = "" if _destroys_k3s(node, machine) else " Put the Talos disk before the K3s disk in the boot order."
     iso = "ISO for arm64" if machine.labels.get("kubernetes.io/arch") == "arm64" else "ISO"
     question = (
-        f"Start {node.name} from the Talos {iso}, on a USB stick or over the network.{order} When Talos shows the stage Maintenance, remove the "
-        f"stick. {address} Does it show that stage and that address?"
+        f"Boot {node.name} from the Talos {iso}, on a USB stick or over the network.{order} When Talos shows the stage Maintenance, remove the "
+        f"stick. {address} Does it show that stage and that IP address?"
     )
     return [Question(question)]
 
@@ -85,7 +85,7 @@ def _configure(node: Node, machine: NodeInventory) -> list[Item]:
 
 def install_again(node: Node, machine: NodeInventory, running: Running) -> list[Item]:
     """After an installation that has failed, or a change of the plan. It asks again: days can have passed, and the disk can be another one."""
-    values = f"the name server {node.machine.nameserver}" if node.machine.nameserver and not node.config else "the plan's values"
+    values = f"the DNS server {node.machine.nameserver}" if node.machine.nameserver and not node.config else "the plan's values"
     question = f"{node.name} gets a new configuration, with {values}. {_fate_of_the_disk(node, machine)}"
     has_content = _destroys_k3s(node, machine) or any(disk.content for disk in _erased(machine))
     return [
@@ -118,11 +118,11 @@ def start_k3s_disk(node: Node, machine: NodeInventory, *after_talos_stops: Item)
         configuration = [DetachDisk(vm), *replace_efi_disk(vm, machine), *prepare_for_talos(vm)]
         return [Undo(PowerOn(vm)), *after_talos_stops, Undo(EjectIso(vm)), *undo(configuration), Undo(PowerOff(vm))]
     if node.board:
-        swap = f"Switch {node.name} off, take out the card or disk with Talos, put that with K3s back, and switch the board on."
-        question = f"{swap} Never start the used card of Talos again: save what you need from it, and write it anew for the next try. Does it run?"
+        swap = f"Switch {node.name} off, take out the card or disk with Talos, put the one with K3s back, and switch the board on."
+        question = f"{swap} Never boot the used Talos card again: save what you need from it, and rewrite it for the next try. Is it running?"
     else:
         order = "" if _destroys_k3s(node, machine) else _against_a_start_of_talos(machine)
-        question = f"Switch {node.name} off and start it from its K3s disk again.{order} Does it run?"
+        question = f"Switch {node.name} off and boot it from its K3s disk again.{order} Is it running?"
     return [Question(question, StopK3s(node.name).name), *after_talos_stops]
 
 
@@ -171,11 +171,11 @@ def _empty(node: Node, machine: NodeInventory) -> list[Item]:
     if machine.is_last_server:
         kept = f"is kept. Before an app can be rolled back, `migrate rollback node {name}` has to start K3s again"
         fate = "is erased after one more question. Then no app can be rolled back" if _destroys_k3s(node, machine) else kept
-        question = f"{name} is the last K3s server, so K3s ends now. Its disk with K3s' database {fate}."
+        question = f"{name} is the last K3s server, so K3s is decommissioned now. Its disk with the K3s database {fate}."
         return [Check("k3s-serves-nothing"), Check("everything-is-assigned"), Confirm(question, typed=True)]
-    no_return = f" Its disk with K3s is erased after one more question. {_KEEP_K3S}" if _destroys_k3s(node, machine) else ""
+    no_return = f" Its K3s disk is erased after one more question. {_KEEP_K3S}" if _destroys_k3s(node, machine) else ""
     return [
-        Confirm(f"{name} leaves K3s and becomes a Talos machine. Its Pods move to other nodes of K3s.{no_return} Continue?"),
+        Confirm(f"{name} leaves K3s and becomes a Talos node. Its Pods move to other K3s nodes.{no_return} Continue?"),
         Check("no-data-ends-with-a-pod"),  # again, because the operator may answer much later
         Cordon("source", name),
         RestartPod("source", name),
@@ -186,7 +186,7 @@ def _empty(node: Node, machine: NodeInventory) -> list[Item]:
 def switch_off(node: Node) -> Item:
     if node.vm:
         return PowerOff(node.vm)
-    gently = " Shut its system down before you pull the plug, so that its card stays whole." if node.board else ""
+    gently = " Shut its system down before you pull the plug, so that its card is not corrupted." if node.board else ""
     return Question(f"Switch {node.name} off.{gently} Is it off?")
 
 
@@ -229,7 +229,7 @@ CONVERT = Method(
     kind="node",
     rollback_checks=("k3s-removes-no-member", "talos-keeps-quorum", "k3s-disk-is-kept", "k3s-disk-is-detached", "vm-can-be-changed"),
     words={
-        "moves": "the machine leaves K3s, gets Talos on a new disk, and joins the new cluster",
+        "moves": "the node leaves K3s, gets Talos on a new disk, and joins the new cluster",
         "back": "what runs on it moves to other nodes, and the machine starts K3s again from its old disk",
         "data": "the K3s disk is kept",
     },

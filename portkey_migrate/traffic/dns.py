@@ -64,7 +64,7 @@ class Name:
 
     @property
     def text(self) -> str:
-        return f"{self.name} ({', '.join(self.sides) or 'no address'})"
+        return f"{self.name} ({', '.join(self.sides) or 'no IP address'})"
 
     def change_to(self, side: Side) -> str:
         """The change of its record, as in `notes.example.org from 10.0.0.1 to 10.0.0.2`."""
@@ -74,7 +74,7 @@ class Name:
     def remedy(self, side: Side) -> Fix:
         """How the operator leads it to a cluster."""
         verb = "advance" if side == "target" else "rollback"
-        return Fix(to_copy=f"migrate {verb} task {self.moved_by}") if self.moved_by else Fix(f"change in DNS {self.change_to(side)}")
+        return Fix(to_copy=f"migrate {verb} task {self.moved_by}") if self.moved_by else Fix(f"change the DNS record of {self.change_to(side)}")
 
 
 def address_task(context: Context) -> tuple[str, bool]:
@@ -149,16 +149,16 @@ def names_lead_to_the_app(context: Context) -> CheckResult:
     wrong = [name for name in names if name.has_record_for(other) and not name.moved_by]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": side}
     if lost := [name.name for name in names if not name.sides and name.name in resolved_before(context)]:
-        return warn(f"{listed(lost, _SHOWN)} had an address before the move, and has none now", NO_ADDRESS, **values)
+        return warn(f"{listed(lost, _SHOWN)} had an IP address before the move, and has none now", NO_ADDRESS, **values)
     if not wrong:
         return ok(_summary(names, side), **values) if names else skip("the app has no host name")
     if not inventory_of(context).moves_alone:
-        return warn(f"users do not reach the app. Change in DNS: {_changes(wrong, side)}", **values)
+        return warn(f"users do not reach the app. Change these DNS records: {_changes(wrong, side)}", **values)
     if not inventory_of(context).members:  # `no-name-ends-with-k3s` asks for the change in time
         return ok(f"both clusters serve {listed([name.name for name in names], _SHOWN)}", **values)
-    when = "To serve users without Talos" if context.rolling_back else "Before K3s ends"
+    when = "To serve users without Talos" if context.rolling_back else "Before you decommission K3s"
     has_task = not context.rolling_back and _names_task_is_ahead(context)
-    return (ok if has_task else warn)(f"users connect through {CLUSTERS[other]}. {when}, change in DNS: {_changes(wrong, side)}", **values)
+    return (ok if has_task else warn)(f"users connect through {CLUSTERS[other]}. {when}, change these DNS records: {_changes(wrong, side)}", **values)
 
 
 def _names_task_is_ahead(context: Context) -> bool:
@@ -169,21 +169,21 @@ def _names_task_is_ahead(context: Context) -> bool:
 
 @check(real_case=_REAL_CASE, when="moving", sources=_SOURCES)
 def no_name_needs_talos(context: Context) -> CheckResult:
-    """Before the routes and relays of an app are deleted on Talos, none of its names leads there."""
+    """Before the routes and relays of an app are deleted on Talos, none of its DNS names points there."""
     inventory = inventory_of(context)
     if not inventory.has_relays or not context.migration.reached(context.subject, "prepared"):
-        return skip("Talos leads no users to the app")
+        return skip("Talos sends no users to the app")
     wrong = [name for name in look_up(context, [inventory], as_recorded=True) if name.has_record_for("target")]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "target"}
     if wrong:
         message = f"users reach the app through its routes on Talos, which would be deleted: {listed([name.name for name in wrong], _SHOWN)}"
         return block(message, _fix(wrong, "source"), **values)
-    return ok("no name of the app points to Talos", **values)
+    return ok("no DNS name of the app points to Talos", **values)
 
 
 @check(real_case=_REAL_CASE, when="moving", sources=_SOURCES, settled_by=("time",), settled_by_tasks=("names-lead-to-talos", "move-ingress-address"))
 def no_name_ends_with_k3s(context: Context) -> CheckResult:
-    """No host name of an app leads to an address that ends with K3s. The operator confirms each name that leads to neither cluster."""
+    """No host name of an app points to an IP address that is lost with K3s. The operator confirms each name that points to neither cluster."""
     return worst_of([_no_host_name_ends(context), *ending_name_servers(context)], ok())
 
 
@@ -191,15 +191,14 @@ def _no_host_name_ends(context: Context) -> CheckResult:
     if context.machine is not None and not context.machine.is_last_server:
         return _no_name_leads_to_the_machine(context, context.machine.address)
     if context.machine is not None and not _all_apps_are_committed(context):
-        return skip("the names are checked when all apps have moved")
+        return skip("the DNS names are checked when all apps have moved")
     inventories = begun_apps(context)
     names = look_up(context, inventories)
     wrong = [name for name in names if name.has_record_for("source")]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
     if wrong:
-        return block(
-            f"these names point to an address that ends with K3s: {listed([name.text for name in wrong], _SHOWN)}", _fix(wrong, "target"), **values
-        )
+        what = f"these DNS names point to an IP address that is lost when K3s is decommissioned: {listed([name.text for name in wrong], _SHOWN)}"
+        return block(what, _fix(wrong, "target"), **values)
     statement = " ".join(filter(None, (_to_confirm(names, inventories), _ending_ports(context, "Talos"))))
     return ok(_summary(names, "target"), **values, **({FOR_THE_QUESTION: statement} if statement else {}))
 
@@ -217,7 +216,7 @@ def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult
             if isinstance(inventory, AppInventory):
                 inventories[subject] = inventory
     names = look_up(context, inventories.values(), as_recorded=True)
-    what = f"a route has the host {address}, which stops serving it when that machine leaves K3s"
+    what = f"a route has the host {address}, which stops serving it when that node leaves K3s"
     fix = f"give the route a host name in place of {address}, and tell its clients"
     subjects = (subject for subject, inventory in inventories.items() if any(host.name == address for host in inventory.hosts))
     losses = [report(context, "address-as-host", [address], f"{subject}: {what}", fix, subject=subject) for subject in subjects]
@@ -229,12 +228,12 @@ def _no_record_leads_to(context: Context, address: str, names: Sequence[Name]) -
     wrong = [name.name for name in names if address in name.sides]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "source"}
     if wrong:
-        fix = f"change these records in DNS from {address} to an address that stays with K3s, and run the command again"
-        return block(f"these names point to this machine, whose address ends for K3s: {listed(wrong, _SHOWN)}", fix, **values)
+        fix = f"change these DNS records from {address} to an IP address that stays with K3s, and run the command again"
+        return block(f"these DNS names point to this node, whose IP address K3s will lose: {listed(wrong, _SHOWN)}", fix, **values)
     users_are_on_talos = any(name.leads_only_to("target") for name in names) and _all_apps_are_committed(context)
-    statement = _ending_ports(context, "Talos" if users_are_on_talos else "a machine that stays in K3s")
+    statement = _ending_ports(context, "Talos" if users_are_on_talos else "a node that stays in K3s")
     values |= {FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True} if statement else {}
-    return ok("no name of an app points to this machine", **values)
+    return ok("no DNS name of an app points to this node", **values)
 
 
 def _ending_ports(context: Context, instead: str) -> str:
@@ -269,10 +268,11 @@ def names_lead_to_talos(context: Context) -> CheckResult:
             fixed = _fixed_addresses(name for name in names if name.name in lost)
             return ok("no DNS record has to change", **values, **{FOR_THE_QUESTION: " ".join(["No DNS record of a route has to change.", *fixed])})
     if wrong and not context.has_target:
-        ending = f"These names point to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets another address, you have to change DNS."
+        ending = f"These names point to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets a new IP address, you have to change DNS."
         ending = " ".join([ending, *_fixed_addresses(names)])
-        return warn(f"{count(len(wrong), 'name points', 'names point')} to an address of K3s", **values, **{FOR_THE_QUESTION: ending})
-    changes = f"Change in DNS: {_changes(wrong, 'target', len(wrong))}. Change a port forwarding of your router in the same way." if wrong else ""
+        return warn(f"{count(len(wrong), 'name points', 'names point')} to a K3s IP address", **values, **{FOR_THE_QUESTION: ending})
+    router = "Change any port forwarding on your router in the same way."
+    changes = f"Change these DNS records: {_changes(wrong, 'target', len(wrong))}. {router}" if wrong else ""
     statement = " ".join(filter(None, (changes, _to_confirm(names, inventories))))
     return warn(statement.removesuffix("."), **values) if statement else ok(_summary(names, "target"), **values)
 
@@ -282,13 +282,13 @@ def _to_confirm(names: Sequence[Name], inventories: Sequence[AppInventory]) -> s
     elsewhere = ", ".join(_elsewhere(names))
     routes = sorted({f"{host.namespace}/{host.ingress}" for inventory in inventories for host in inventory.hosts if host.name == ANY_HOST})
     sentences = [f"These names point to neither cluster: {elsewhere}. Their tunnel or proxy has to send users to Talos."] if elsewhere else []
-    sentences += [f"These routes have no host name: {', '.join(routes)}. Their clients have to use an address of Talos."] if routes else []
+    sentences += [f"These routes have no host name: {', '.join(routes)}. Their clients have to use a Talos IP address."] if routes else []
     return " ".join([*sentences, *_fixed_addresses(names)])
 
 
 def _fixed_addresses(names: Iterable[Name]) -> list[str]:
     fixed = ", ".join(name.name for name in names if name.is_fixed_address and name.leads_to("source"))
-    return [f"These hosts of routes are addresses of K3s: {fixed}. Their routes and clients need a host name."] if fixed else []
+    return [f"These route hosts are K3s IP addresses: {fixed}. Their routes and clients need a host name."] if fixed else []
 
 
 def _elsewhere(names: Sequence[Name]) -> list[str]:
@@ -329,6 +329,6 @@ def _lead_names_back(task: Task, inventory: None) -> Recipe:
 
 NAMES_TASK = Method(
     "names-lead-to-talos", _lead_names_to_talos, _lead_names_back, 0.0, (),
-    {"moves": "names the DNS records to change, asks, and looks them up", "back": "asks whether DNS leads to K3s again", "data": "none"},
+    {"moves": "names the DNS records to change, asks, and looks them up", "back": "asks whether DNS points to K3s again", "data": "none"},
     kind="task",
 )  # fmt: skip

@@ -41,7 +41,7 @@ def fixed_target(service: Mapping[str, Any], address: str) -> dict[str, str]:
 
 @check(scenario="external-dns-deletes", sources="facts/external-dns#owners-and-policies")
 def dns_names_are_kept(context: Context) -> CheckResult:
-    """If the app is an external-dns that deletes records of its owner, the target has a route for each host of the source."""
+    """If the app is an external-dns that deletes records of its owner, Talos has a route for each host on K3s."""
     policies, is_created, deletes = [], True, False
     for member in inventory_of(context).members:
         on_source, on_target = (_arguments(context, side, context.get(member.ref(side)).object or {}) for side in ("source", "target"))
@@ -57,10 +57,10 @@ def dns_names_are_kept(context: Context) -> CheckResult:
     missing = sorted(host_names(context, "source") - host_names(context, "target"))
     values = {"value": len(missing), "threshold": 0, "cluster": "target"}
     if missing:
-        fix = "move the other apps first, or give it the policy upsert-only or another txtOwnerId on the target"
+        fix = "move the other apps first, or give it the policy upsert-only or another txtOwnerId on Talos"
         result = block if is_created else warn  # GitOps can create it with other arguments. The check runs again before it starts
-        return result(f"on the target, external-dns would delete the DNS records of {listed(missing)}", fix, **values)
-    return ok("the target has a route for each host of the source", **values)
+        return result(f"on Talos, external-dns would delete the DNS records of {listed(missing)}", fix, **values)
+    return ok("Talos has a route for each host on K3s", **values)
 
 
 def host_names(context: Context, side: str, *, with_excluded: bool = False) -> set[str]:
@@ -83,11 +83,11 @@ def dns_has_one_owner(context: Context) -> CheckResult:
     both = sorted(source if _NO_REGISTRY in target else target if _NO_REGISTRY in source else source & target)
     values |= {"value": len(both), "threshold": 0, "cluster": "both"}
     if both and not _excluded(context):
-        fix = FileEdit("commit to the target: turn external-dns off, set another txtOwnerId, or exclude the app's routes with the annotation")
+        fix = FileEdit("commit a change for Talos: turn external-dns off, set another txtOwnerId, or exclude the app's routes with the annotation")
         return block(f"external-dns uses the same owner id on both clusters: {', '.join(both)}", fix, **values)
     if both:
-        return ok(f"both clusters use the owner id {', '.join(both)}, but the app's routes on the target are excluded", **values)
-    return ok(f"owner id on the source: {values['source']}; on the target: {values['target']}", **values)
+        return ok(f"both clusters use the owner id {', '.join(both)}, but the app's routes on Talos are excluded", **values)
+    return ok(f"owner id on K3s: {values['source']}; on Talos: {values['target']}", **values)
 
 
 def _owners(context: Context, side: str) -> set[str]:

@@ -67,16 +67,16 @@ def _with_dns_port(keys: Collection[ObjectKey], assignment: Assignment) -> list[
     sources="facts/k3s#what-k3s-brings-along",
 )
 def names_outlast_k3s(context: Context) -> CheckResult:
-    """If everything moves at once, the downtime needs no name of a DNS server on K3s, and Talos gets `coredns-custom`."""
+    """In an all-at-once migration, the downtime needs no name that only a DNS server on K3s resolves, and Talos gets `coredns-custom`."""
     plan = context.plan
     if plan.all_at_once is None or context.has_target or not plan.k3s_machines:
-        return skip("Talos does not replace K3s in one evening", cluster="source")
+        return skip("this is not an all-at-once migration", cluster="source")
     assignment = read_assignment(context)
     problems = list(_custom_dns(context, assignment))
     servers = dns_servers(assignment)
     network = network_of(context)
     if not servers or network is None:
-        return counted(problems, "no name ends with K3s", "source")
+        return counted(problems, "no DNS name is lost when K3s is decommissioned", "source")
     app = min(servers)
     stopped = set[str]().union(*servers.values())
     others = [server for server in network.name_servers() if server not in stopped]
@@ -85,17 +85,17 @@ def names_outlast_k3s(context: Context) -> CheckResult:
     if lost := {host: use for host, use in names.items() if not any(_knows(network, server, host) for server in others)}:
         problems.append(_lost_names(context, lost, app))
     used = {node.machine.nameserver for node in plan.nodes.values()}.union(others if names else ()) - {""}
-    statement = f"{app} is down too, so its clients resolve no name, and notifications can be lost."
+    statement = f"{app} is down too, so its clients cannot resolve names, and notifications can be lost."
     if used:
-        statement += f" The move asks {listed(sorted(used))}, which must not forward to {app}."
-    result = counted(problems, f"the downtime needs no name of {app}", "source")
+        statement += f" The move queries {listed(sorted(used))}, which must not forward to {app}."
+    result = counted(problems, f"the downtime needs no DNS name from {app}", "source")
     return result.changed(values={**result.values, FOR_THE_QUESTION: f"{statement} {result.values.get(FOR_THE_QUESTION, '')}".rstrip()})
 
 
 def _custom_dns(context: Context, assignment: Assignment) -> Iterator[CheckResult]:
     if value_at(assignment.objects.get(CUSTOM_DNS), "data") and CUSTOM_DNS not in copied_by_the_plan(context):
         fix = [
-            FileEdit("take out of it the files and addresses that end with K3s, and add to the phase, before the apps start:"),
+            FileEdit("remove from it the files and IP addresses that are lost with K3s, and add to the phase, before the apps start:"),
             FileEdit(to_copy="- task: copy-custom-dns"),
             FileEdit(to_copy=f"  copies: [{CUSTOM_DNS}]"),
         ]
@@ -107,8 +107,8 @@ def _name_of_the_exports(context: Context, repository: str, app: str) -> Iterato
     """Pods of both clusters need this name too, so no setting of this computer helps."""
     host = urlsplit(repository.removeprefix("rest:")).hostname or ""
     if _needs_dns(host):
-        what = f"the exports are on {host}, which may have no address while {app} is down"
-        fix = FileEdit(f"in `exports` of phases/migration.yaml, replace {host} with {_address_of(context, host) or 'its address'}")
+        what = f"the exports are on {host}, which may not resolve while {app} is down"
+        fix = FileEdit(f"in `exports` of phases/migration.yaml, replace {host} with {_address_of(context, host) or 'its IP address'}")
         yield report(context, "evening-names", [host], what, fix, subject=f"app/{app}")
 
 

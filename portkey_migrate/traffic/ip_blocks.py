@@ -151,7 +151,7 @@ def admit(context: Context, cuts: Sequence[Cut]) -> Iterator[Fix]:
     if any(cut.needs_match_mode for cut in cuts):
         on_talos = enforcement_on_talos(context)
         modes = "[nodes, pods]" if on_talos and on_talos.matches("pods") else "nodes"
-        yield FileEdit(f"give the chart of Cilium this value{', and restart its Pods' if context.can_ask_talos else ''}", f"{MATCH_MODE}: {modes}")
+        yield FileEdit(f"give the Cilium chart this value{', and restart its Pods' if context.can_ask_talos else ''}", f"{MATCH_MODE}: {modes}")
 
 
 def _add_peer(context: Context, rule: Rule, peer: Object) -> Iterator[Fix]:
@@ -162,7 +162,7 @@ def _add_peer(context: Context, rule: Rule, peer: Object) -> Iterator[Fix]:
     place = f"`spec.{rule.direction}[{rule.position}].{PEERS[rule.direction]}` of NetworkPolicy {key.namespace}/{key.name}"
     commands: list[Fix] = []
     if peer not in rule.peers:
-        whom = "all Pods" if peer == _ALL_PODS else "the API server of Talos"
+        whom = "all Pods" if peer == _ALL_PODS else "the API server on Talos"
         yield FileEdit(f"{'in Git, ' if is_from_git else ''}admit {whom} in {place}", f"- {yaml_writer.value(peer)}")
         commands += [] if is_from_git else _patch(context, "source", rule, peer)
     if context.can_ask_talos and context.exists(key.ref("target")):

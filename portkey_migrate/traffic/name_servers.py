@@ -72,14 +72,14 @@ def _address(context: Context, port: OpenPort, side: str) -> str:
 
 @check(blocks=False, real_case=_CASE, reads=("source",), sources=_SOURCES)
 def dns_is_recorded(context: Context) -> CheckResult:
-    """Records which names have an address. A DNS server answers a query on K3s, and once it is prepared also at its address on Talos."""
+    """Records which names have an IP address. A DNS server answers a query on K3s, and once it is prepared also at its IP address on Talos."""
     if network_of(context) is None:
         return skip("the lab has no DNS server", cluster="source")
     inventory = inventory_of(context)
     own = list(dict.fromkeys(host.name for host in inventory.hosts if "*" not in host.name))
     addresses = context.in_parallel([partial(context.resolve, name) for name in own])
     resolved = [name for name, found in zip(own, addresses, strict=True) if found]
-    result = ok(f"{count(len(resolved), 'name has', 'names have')} an address")
+    result = ok(f"{count(len(resolved), 'name has', 'names have')} an IP address")
     servers = []
     for service, port in dns_ports(inventory).items():
         names = _names_of_the_home(context)
@@ -88,7 +88,7 @@ def dns_is_recorded(context: Context) -> CheckResult:
         if not any(reply.code for reply in replies.values()):
             if context.seconds_since(f"silence of {address}") < _TIMEOUT:
                 return not_yet(f"{address} does not answer", waits_for="the DNS server")
-            result = warn(f"{address} answers no DNS query of this computer ({replies[_PUBLIC_NAME].error}), so the move cannot check it")
+            result = warn(f"{address} answers no DNS query from this computer ({replies[_PUBLIC_NAME].error}), so the move cannot check it")
             continue
         server = _Server(service, {name: app for name, app in names.items() if replies[name].has_address})
         on_talos = _address(context, port, "target") if port.is_forwarded and context.migration.reached(context.subject, "prepared") else ""
@@ -132,7 +132,7 @@ def _problem(context: Context, address: str, names: Sequence[str], timeout: floa
     if not any(reply.code for reply in replies.values()):
         return f"{address} answers no DNS query ({next(iter(replies.values())).error})"
     lost = [f"{name} ({replies[name].code or 'no answer'})" for name in names if not replies[name].has_address]
-    return f"{address} no longer gives an address for {listed(lost)}" if lost else ""
+    return f"{address} no longer returns an IP address for {listed(lost)}" if lost else ""
 
 
 def _places(context: Context) -> dict[str, list[str]]:
@@ -168,9 +168,9 @@ def _problems(context: Context, places: Mapping[str, Sequence[str]], timeout: fl
 
 @check(real_case=_CASE, when="moving", reads=("source",), sources=_SOURCES)
 def dns_server_answers(context: Context) -> CheckResult:
-    """An app that serves DNS answers over UDP at the addresses of both clusters, with an address for each recorded name."""
+    """An app that serves DNS answers over UDP at the IP addresses of both clusters, with an IP address for each recorded name."""
     if not (places := _places(context)):
-        return skip("no address of the app is known to answer DNS queries")
+        return skip("no IP address of the app is known to answer DNS queries")
     waited = context.seconds_since(f"DNS {context.key}")
     if not (what := "; ".join(_problems(context, places, min(max(_SHORTEST_TIMEOUT, waited / 4), _TIMEOUT)))):
         return ok(f"DNS answers as before at {listed(list(places))}")
@@ -184,13 +184,13 @@ def dns_since_the_move(context: Context) -> CheckResult:
     """For `migrate guard`."""
     problems = _problems(context, _places(context), _TIMEOUT)
     if lost := [name for name in resolved_before(context) if not context.resolve(name)]:
-        problems.append(f"{listed(lost)} had an address before the move, and has none on this computer")
+        problems.append(f"{listed(lost)} had an IP address before the move, and has none on this computer")
     return not_yet("; ".join(problems), waits_for="DNS").normal_for(15) if problems else ok()
 
 
 # ---- the end of K3s ----
 
-_ENDS = "ends with K3s, and at the latest with `migrate finish`"
+_ENDS = "stops when K3s is decommissioned, and at the latest with `migrate finish`"
 
 
 def ending_name_servers(context: Context) -> Iterator[CheckResult]:
@@ -204,11 +204,11 @@ def ending_name_servers(context: Context) -> Iterator[CheckResult]:
             ending = [address for address in port.addresses if machine is None or machine.is_last_server or address == machine.address]
             if not ending:
                 continue
-            new = _address(context, port, "target") or "an address of Talos"
+            new = _address(context, port, "target") or "a Talos IP address"
             asked = network.name_servers()
             if asked and set(asked) <= set(ending):
-                fix = f"let your router hand out {new} as the DNS server. Then connect this computer again, and repeat the command"
-                yield block(f"this computer asks only the DNS server at {listed(ending)}, which {_ENDS}", fix, cluster="both")
+                fix = f"let your router hand out {new} as the DNS server. Then reconnect this computer, and repeat the command"
+                yield block(f"this computer uses only the DNS server at {listed(ending)}, which {_ENDS}", fix, cluster="both")
             else:
-                sentence = f"DNS at {listed(ending)} {_ENDS}: your router, the nodes and all other clients have to ask {new}"
+                sentence = f"DNS at {listed(ending)} {_ENDS}: your router, the nodes and all other clients have to use {new}"
                 yield ok(sentence, **{FOR_THE_QUESTION: f"{sentence}."})

@@ -121,7 +121,7 @@ def counted(problems: Sequence[CheckResult], otherwise: str, cluster: str) -> Ch
 
 @check(blocks=False, real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
 def app_needs_no_udp_relay(context: Context) -> CheckResult:
-    """All UDP of the app moves with its address, or is forwarded between the clusters."""
+    """All UDP traffic of the app moves with its IP address, or is forwarded between the clusters."""
     inventory = inventory_of(context)
     if not inventory.moves_alone:
         return skip("the clusters never run together", cluster="source")
@@ -132,15 +132,15 @@ def app_needs_no_udp_relay(context: Context) -> CheckResult:
     if places:
         what = f"after the switchover, K3s no longer answers UDP at {listed(list(dict.fromkeys(places)))}, and after a rollback Talos does not"
         lost_at = [*(port.label for port in ports), *(host.ingress for host in inventory.hosts if host.protocol == UDP)]
-        problems.append(report(context, "udp-clients", lost_at, f"{what}, so its clients have to know an address of each cluster"))
+        problems.append(report(context, "udp-clients", lost_at, f"{what}, so its clients have to know an IP address of each cluster"))
     if calls := dict(_ending_udp_calls(context)):
         fix = "make them one app in phases/apps.yaml"
         problems.append(report(context, "udp-calls", calls, f"until both have moved, {listed([*calls.values()])} by UDP", fix))
-    result = counted(problems, "no UDP of the app ends with its move", "source")
+    result = counted(problems, "no UDP traffic of the app is cut off by its move", "source")
     has_downtime = context.rollback_seconds > 0
     if has_downtime and any(port.protocol == UDP for port in inventory.open_ports):
-        lost = "Clients that have no other DNS server resolve no name" if inventory.serves_dns else "UDP does not wait, and is lost"
-        statement = f"{lost} in the downtime. {result.values.get(FOR_THE_QUESTION, '')}".rstrip()
+        lost = "Clients that have no other DNS server cannot resolve names" if inventory.serves_dns else "UDP traffic is not held, and is lost"
+        statement = f"{lost} during the downtime. {result.values.get(FOR_THE_QUESTION, '')}".rstrip()
         return result.changed(values={**result.values, FOR_THE_QUESTION: statement})
     return result
 
@@ -171,21 +171,21 @@ def _stays_on_k3s(key: ObjectKey, assignment: Assignment, context: Context) -> b
 
 @check(blocks=False, real_case=_REAL_CASE, needs_target=False, sources=_CONNECTIONS)
 def app_needs_no_peer_address(context: Context) -> CheckResult:
-    """Nothing shows that the app reads the address of its peer, which is another one behind a relay."""
+    """Nothing shows that the app reads the IP address of its peer, which is different behind a relay."""
     inventory = inventory_of(context)
     problems = []
     local = dict.fromkeys(f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_local and not port.moves)
     if local and inventory.moves_alone:
-        what = f"despite externalTrafficPolicy Local of {listed(list(local))}, the app sees one private address for all clients that still use K3s"
-        problems.append(report(context, "client-address", local, f"{what}, and cannot admit or ban them by theirs"))
+        what = f"despite externalTrafficPolicy Local of {listed(list(local))}, the app sees one private IP address for all clients that still use K3s"
+        problems.append(report(context, "client-address", local, f"{what}, and cannot admit or ban them by their own IP addresses"))
     if not inventory.moves_alone and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
         problems.append(warn(risk, POD_ON_EACH_NODE))
-    return counted(problems, "nothing shows that the app needs the address of its peer", "both")
+    return counted(problems, "nothing shows that the app needs the IP address of its peer", "both")
 
 
 @check(blocks=False, real_case=_OTHER_NETWORKS, needs_target=False, sources="facts/kubernetes#fixed-cluster-ips")
 def app_needs_no_cluster_ip(context: Context) -> CheckResult:
-    """The app names no cluster IP in its settings, and no Service of it has a fixed one, unless that Service has the same on Talos."""
+    """The app names no cluster IP in its settings, and no Service of it has a fixed one, unless that Service has the same one on Talos."""
     app = cast("App", context.app)
     assignment = read_assignment(context, app)  # not the inventory: since the preparation, a setting can have changed on both clusters
     named = read_network_needs(assignment.apps[app.name], assignment, context).cluster_ips.items()
@@ -194,10 +194,10 @@ def app_needs_no_cluster_ip(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(changing), "threshold": 0, "cluster": "both"}
     if changing and not context.has_target and services_of(context, "target") is None:
         network = services_of(context, "source") or "of K3s"
-        return warn(f"the app depends on a cluster IP: {listed([*changing])}", f"create Talos with the Service network {network}", **values)
+        return warn(f"the app depends on a cluster IP: {listed([*changing])}", f"create Talos with the Service CIDR {network}", **values)
     if changing:
-        what = f"the app names or fixes a cluster IP that is another one on Talos: {listed([*changing])}"
-        fix = "use the name of the Service in place of its address. Create a Service with a fixed `clusterIP` again without it"
+        what = f"the app names or fixes a cluster IP that is different on Talos: {listed([*changing])}"
+        fix = "use the name of the Service instead of its IP address. If a Service has a fixed `clusterIP`, recreate it without one"
         return report(context, "cluster-ip", changing.values(), what, fix, **values)
     return ok("the app depends on no cluster IP", **values)
 
@@ -221,11 +221,11 @@ def app_needs_no_host_port(context: Context) -> CheckResult:
     """No workload of the app serves at a port of its node, where nothing can forward its clients, and Cilium closes no port of the app."""
     inventory = inventory_of(context)
     if not inventory.moves_alone:
-        return skip("each machine keeps its address", cluster="source")
+        return skip("each node keeps its IP address", cluster="source")
     problems = []
     if members := [member for member in inventory.members if _uses_ports_of_nodes(member, context)]:
         on_nodes = [f"{member.kind} {member.name}" for member in members]
-        what = f"with hostNetwork or a hostPort, clients of {listed(on_nodes)} need the address of a node of Talos after the switchover"
+        what = f"with hostNetwork or a hostPort, clients of {listed(on_nodes)} need the IP address of a Talos node after the switchover"
         problems.append(report(context, "host-ports", [member.label for member in members], f"{what}, and the old one after a rollback"))
     assignment = read_assignment(context, context.app)
     own = {key for key, place in assignment.places.items() if context.subject.removeprefix("app/") in place.apps}

@@ -30,8 +30,8 @@ _LOSS = "own-connection"
     sources="facts/kubernetes#udp-to-another-cluster",
 )
 def move_works_without_the_app(context: Context) -> CheckResult:
-    """If the app is a DNS server, the API servers and its shares have addresses and not names. If it is a VPN, this computer uses no tunnel."""
-    return counted(list(needs_of_the_move(context)), "the move needs nothing of the app", "source")
+    """If the app is a DNS server, the API servers and its shares use IP addresses, not names. If it is a VPN, this computer uses no tunnel."""
+    return counted(list(needs_of_the_move(context)), "the move needs nothing from the app", "source")
 
 
 def needs_of_the_move(context: Context) -> Iterator[CheckResult]:
@@ -56,9 +56,9 @@ def own_tunnel(context: Context, side: str, specs: Iterable[Mapping[str, Any]]) 
     if tunnel := next(filter(None, map(network.tunnel_to, kube_of(context, side).addresses()["addresses"])), ""):
         what = (
             f"this computer reaches {CLUSTERS[side]} through the tunnel {tunnel}. "
-            "If that is this app, it stays down until somebody runs `migrate` at home"
+            "If that is this app, it stays down until somebody runs `migrate` on the LAN"
         )
-        yield report(context, _LOSS, ["vpn"], what, "run the move on a computer in the home network, inside tmux or screen")
+        yield report(context, _LOSS, ["vpn"], what, "run the move on a computer on the LAN, inside tmux or screen")
 
 
 def names_of_api_servers(context: Context) -> Iterator[CheckResult]:
@@ -70,7 +70,7 @@ def names_of_api_servers(context: Context) -> Iterator[CheckResult]:
             address = min(api["addresses"], key=lambda address: ":" in address)
             lines = [f"server: {api['server'].replace(host, address)}", f"tls-server-name: {host}"]
             fix = [Fix(f"in your kubeconfig, give the cluster of the context {api['context']} these lines:"), *(Fix(to_copy=line) for line in lines)]
-            what = f"`migrate` reaches {CLUSTERS[side]} as {host}, which may have no address while this app is down"
+            what = f"`migrate` reaches {CLUSTERS[side]} as {host}, which may not resolve while this app is down"
             yield report(context, _LOSS, [host], what, fix)
 
 
@@ -79,5 +79,5 @@ def _names_of_shares(context: Context) -> Iterator[CheckResult]:
     shares = (*inventory.shares, *(volume.share for volume in inventory.volumes if volume.share))
     for server in dict.fromkeys(share.partition(":")[0] for share in shares):
         if (addresses := context.resolve(server)) and server not in addresses:
-            what = f"the app mounts a share of {server}, which may have no address while this app is down"
+            what = f"the app mounts a share of {server}, which may not resolve while this app is down"
             yield report(context, _LOSS, [server], what, f"name that server as {addresses[0]} in the volume")

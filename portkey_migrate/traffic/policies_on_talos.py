@@ -78,7 +78,7 @@ def _without_enforcement(context: Context, own: Sequence[Object], of_stand_ins: 
     def loss(subject: str, names: Sequence[str]) -> CheckResult:
         """The finding for one app. All apps behind relays get the same message, which lists them, so that it is printed once."""
         named = names if subject == context.subject else [*chain.from_iterable(of_stand_ins.values())]
-        what = f"no program on Talos is known to enforce NetworkPolicies, so {listed(named)} would keep nobody out"
+        what = f"nothing on Talos is known to enforce NetworkPolicies, so {listed(named)} would keep nobody out"
         if subject != context.subject:
             what += f". This move lets Pods on Talos call {listed([*of_stand_ins])} through a relay"
         return report(context, "policies", names, what, _INSTALL, subject=subject, value=len(names), threshold=0, cluster="target")
@@ -100,7 +100,7 @@ def _cut_off(context: Context, cuts: Sequence[Cut]) -> CheckResult:
         of_cilium += readable(context, "target", kind) or ()
     fix = [*admit(context, cuts)]
     if all(any(_may_admit(policy, cut) for policy in of_cilium) for cut in cuts):
-        what = f"{describe(cuts)}. A policy of Cilium may admit it"
+        what = f"{describe(cuts)}. A Cilium policy may admit it"
         return warn(what, fix, cluster="target", **{FOR_THE_QUESTION: f"On Talos, {what}."})
     policies = (f"{cut.rule.policy.namespace}/{cut.rule.policy.name}" for cut in cuts)
     return report(context, "policy-peers", policies, describe(cuts), fix, cluster="target")
@@ -114,7 +114,7 @@ def _may_admit(policy: Object, cut: Cut) -> bool:
 def _labels_in_cilium(context: Context, own: Sequence[Object], of_callers: Sequence[str]) -> Iterator[CheckResult]:
     if of_callers and delays_labels(context, "target"):
         what = f"in a rollback, Cilium can cut off the callers with {listed(of_callers)} for 35 s, until it has seen the new labels of the relay"
-        yield warn(what, "give the chart of Cilium the value `extraConfig: {identity-max-jitter: 0s}`, and restart its Pods", cluster="target")
+        yield warn(what, "give the Cilium chart the value `extraConfig: {identity-max-jitter: 0s}`, and restart its Pods", cluster="target")
     for policy in own:
         keys = sorted(key for key in pod_keys(policy) if key.startswith(UNSEEN_BY_CILIUM))
         if keys and enforcement_on_k3s(context).program != CILIUM:

@@ -189,7 +189,7 @@ def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) 
         if str(_CLASS_OF_CILIUM) in lost:
             fix = "add the values of `ingressController` that Cilium has on K3s to talos/cilium.yaml"
         if without_cilium:
-            fix = "write a plan into another folder with `migrate init`, and take its `gatewayAPI` in talos/cilium.yaml and its tasks for Gateways"
+            fix = "write a plan into another directory with `migrate init`, and take its `gatewayAPI` in talos/cilium.yaml and its tasks for Gateways"
         routes = (host.ingress for host in hosts if host.served_by in lost)
         return report(context, "routes", routes, what, fix, value=len(lost), threshold=0, cluster="target")
     if others := [*map(_named, needed)]:

@@ -56,7 +56,7 @@ def tunnel_reaches_all_routes(context: Context) -> CheckResult:
     assignment = read_assignment(context, app)
     way = way_to_the_ingress(assignment.apps[app.name], assignment) if app.moves_alone else None
     if way is None:
-        return skip("the app needs no route of another one", cluster="source")
+        return skip("the app needs no route of another app", cluster="source")
     # Until the tunnel is prepared, the check counts on what the plan does before its move.
     earlier = () if context.migration.reached(context.subject, "prepared") else _before_the_move(context)
     others = (f"app/{name}" for name, other in assignment.apps.items() if other.routes and name != app.name)
@@ -65,7 +65,7 @@ def tunnel_reaches_all_routes(context: Context) -> CheckResult:
         return ok("Talos has the routes of all apps", cluster="source")
     names = [subject.removeprefix("app/") for subject in planned]
     fix = [Fix("prepare these first, or move this app last:"), *(Fix(to_copy=f"migrate advance {arguments(one)} --to prepared") for one in planned)]
-    what = f"{way.text}. That of Talos answers 404 for {listed(names)}, whose routes are only on K3s"
+    what = f"{way.text}. The ingress controller on Talos answers 404 for {listed(names)}, whose routes are only on K3s"
     return report(context, "tunnel-origins", names, what, fix, is_certain=way.is_certain, cluster="source")
 
 

@@ -40,7 +40,7 @@ def stopped_servers(context: Context, node: Node, address: str, hardware: Hardwa
     for listener in listeners:
         if not any(map(listener.belongs_to, pods)):
             yield _result(
-                context, node, f"{listener.program} serves DHCP on {node.name}, and ends with its old system", f"node/{node.name}", listener.program
+                context, node, f"{listener.program} serves DHCP on {node.name}, and stops with its old system", f"node/{node.name}", listener.program
             )
 
 
@@ -48,7 +48,7 @@ def _result(context: Context, node: Node, what: str, subject: str, server: str) 
     """Proxmox gives a VM its address, so only other machines depend on the server."""
     starting = context.plan.nodes.values() if context.plan.moves_at_once else [node]
     if all(machine.vm for machine in starting):
-        return warn(f"{what}, so devices get no address from it", _REMEDY)
+        return warn(f"{what}, so devices get no IP address from it", _REMEDY)
     return report(context, "dhcp", [server], f"{what}, but Talos needs DHCP for its first start", _REMEDY, subject=subject)
 
 

@@ -21,7 +21,7 @@ from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 
 @check(scenario="k3s-disk-deleted", reads=("proxmox",), sources="facts/proxmox#detached-disks")
 def k3s_disk_is_kept(context: Context) -> CheckResult:
-    """The disk with K3s, which was detached from the VM, still exists. Without it the machine cannot return to K3s."""
+    """The K3s disk, which was detached from the VM, still exists. Without it the machine cannot return to K3s."""
     node, machine = context.node, context.machine
     if node is None or machine is None:
         return unknown("the node is not known here", cluster="proxmox")
@@ -36,7 +36,7 @@ def k3s_disk_is_kept(context: Context) -> CheckResult:
 
 @check(scenario="k3s-disk-attached", reads=("proxmox",), sources="facts/proxmox#detached-disks")
 def k3s_disk_is_detached(context: Context) -> CheckResult:
-    """After the disk with K3s was detached, nobody has attached it again. K3s could start from it, and Talos could be installed on it."""
+    """Nobody has reattached the K3s disk since it was detached. Otherwise K3s could start from it, and Talos could be installed on it."""
     node, machine = context.node, context.machine
     if node is None or machine is None:
         return unknown("the node is not known here", cluster="proxmox")
@@ -46,7 +46,7 @@ def k3s_disk_is_detached(context: Context) -> CheckResult:
     device = next((key for key, value in config.items() if value.partition(",")[0] == machine.volume and not key.startswith("unused")), "")
     if device:
         fix = Fix(to_copy=shell_line(["qm", "set", str(node.vm), "--delete", device]))
-        return block(f"VM {node.vm} has the disk with K3s again, as {device}", fix, value=device, threshold="none", cluster="proxmox")
+        return block(f"VM {node.vm} has its K3s disk attached again, as {device}", fix, value=device, threshold="none", cluster="proxmox")
     return ok(f"{machine.volume} is detached", cluster="proxmox")
 
 
@@ -61,7 +61,7 @@ def _free_disks(task: Task, temporary: CopiedObjects | None) -> Recipe:
             Check("everything-has-moved"),
             Check("no-name-ends-with-k3s"),
             Check("only-own-snapshots-hold-k3s-disks"),
-            Confirm("The disks of K3s are destroyed. After that, no machine and no app can be rolled back to K3s.", typed=True),
+            Confirm("The K3s disks will be destroyed. After that, no node and no app can be rolled back to K3s.", typed=True),
             *(DropOldSnapshot(vm) for vm in task.vms for _ in range(2)),
             *(delete(node) for node in task.nodes for delete in (DeleteK3sDisk, DeleteK3sEfiDisk)),
             *(RemoveTemporary(*text.split("/", 2)) for text in (temporary.objects if temporary is not None else ())),
@@ -73,6 +73,6 @@ FREE_DISKS_TASK = Method(
     FREE_K3S_DISKS,
     _free_disks,
     nothing_to_undo,  # a destroyed disk cannot be restored
-    words={"moves": "destroys the disks with K3s", "back": "not possible", "data": "the K3s disks"},
+    words={"moves": "destroys the K3s disks", "back": "not possible", "data": "the K3s disks"},
     kind="task",
 )

@@ -60,7 +60,7 @@ def k3s_keeps_quorum(context: Context) -> CheckResult:
 def k3s_member_is_removed(context: Context) -> CheckResult:
     """The server is no longer a member of K3s' etcd, and all others vote."""
     if context.machine is None:
-        return unknown("the machine is not known here", cluster="source")
+        return unknown("the node is not known here", cluster="source")
     members, name = _members(context), context.machine.name
     if name in members and (not is_removed(members[name]) or _is_deleted(members[name])):
         return not_yet(f"{name} is still a member of K3s' etcd", _NODES, "K3s to remove the etcd member", cluster="source")
@@ -74,13 +74,13 @@ def k3s_member_is_removed(context: Context) -> CheckResult:
 
 @check(scenario="member-not-removed", reads=("source",), sources="facts/k3s#removing-a-server, facts/etcd#removing-a-member")
 def k3s_removes_no_member(context: Context) -> CheckResult:
-    """K3s runs, and will not remove the etcd member of the machine that returns. K3s can do so minutes after it was requested."""
+    """K3s runs, and will not remove the etcd member of the node that rejoins. K3s can remove a member minutes after the request."""
     if context.machine is None:
-        return unknown("the machine is not known here", cluster="source")
+        return unknown("the node is not known here", cluster="source")
     if "source" not in context.sides and not context.machine.is_last_server:
         last = _last_server(context)
         fix = Fix(to_copy=f"migrate rollback node {last}") if last else ""
-        return block(f"no server of K3s is left that this machine could join{(f'; the last one was {last}' if last else '')}", fix)
+        return block(f"no K3s server is left that this node could join{(f'; the last one was {last}' if last else '')}", fix)
     node = _members(context).get(context.machine.name) if "source" in context.sides else None
     annotations = value_at(node, "metadata.annotations") or {}
     if node is not None and (_is_deleted(node) or (annotations.get(REMOVE) == "true" and not is_removed(node))):
@@ -106,13 +106,13 @@ def _is_deleted(node: Mapping[str, Any]) -> bool:
     sources="facts/k3s#joining-again, facts/k3s#what-a-node-says-about-etcd",
 )  # fmt: skip
 def k3s_server_is_back(context: Context) -> CheckResult:
-    """The machine is a Ready node of K3s again, and its etcd member votes if it had one."""
+    """The machine is a Ready K3s node again, and its etcd member votes if it had one."""
     if context.machine is None:
-        return unknown("the machine is not known here", cluster="source")
+        return unknown("the node is not known here", cluster="source")
     name, values = context.machine.name, {"cluster": "source"}
     node = next((one for one in context.list("source", "Node") if ObjectMeta(one).name == name), None)
     if node is None or not is_node_ready(node):
-        return not_yet(f"{name} is not {'a node of K3s' if node is None else 'Ready'} yet", _NODES, "the node to be Ready", **values)
+        return not_yet(f"{name} is not {'a K3s node' if node is None else 'Ready'} yet", _NODES, "the node to be Ready", **values)
     if context.machine.etcd and not is_voter(node):
         return not_yet(f"the etcd member of {name} does not vote yet", _NODES, "the etcd member to vote", **values)
     return ok(f"{name} is back", **values)
@@ -127,7 +127,7 @@ def k3s_server_is_back(context: Context) -> CheckResult:
     warns_ahead=False,
 )
 def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
-    """A complete copy of a snapshot of K3s' etcd, at most 24 hours old, is on the operator's machine."""
+    """A complete copy of a snapshot of K3s' etcd, at most 24 hours old, is on the operator's computer."""
     if not _members(context):
         advice = "On its server, back up `db` and `token` in /var/lib/rancher/k3s/server"
         return warn(f"K3s has no etcd, so `migrate` saves no copy of its database. {advice}", cluster="source")
@@ -135,7 +135,7 @@ def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
     values: dict[str, Any] = {"threshold": "24 h", "cluster": "source"}
     again = Fix(to_copy="migrate advance task k3s-etcd-snapshot")
     if not copies:
-        return block("no snapshot of K3s' etcd is on this machine", again, value="none", **values)
+        return block("no snapshot of K3s' etcd is on this computer", again, value="none", **values)
     made = datetime.fromtimestamp(copies[-1]["created"], tz=UTC)
     values["value"] = snapshot_age = age((context.now() - made).total_seconds())
     if context.now() - made > SNAPSHOT_LIMIT:

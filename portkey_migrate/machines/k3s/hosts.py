@@ -132,7 +132,7 @@ class JoinThrough(HostStep):
         others = ready_servers(context, without=self.node)
         if not others:
             look = KUBECTL.line(context, "source", "", "get", "nodes")
-            raise Blocked(f"no other K3s server is Ready, through which {self.node} could join", hint=look)
+            raise Blocked(f"there is no other Ready K3s server through which {self.node} could join", hint=look)
         return {"server": next(iter(others.values())), "service": service_of(context, self.node)._asdict()}
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
@@ -192,7 +192,7 @@ def _of_each_machine(look: Callable[[Context, Node], CheckResult]) -> CheckFunct
             return look(context, context.node) if context.node.new is None else ok("the machine is new", cluster="source")
         nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.migration.reached(f"node/{node.name}", "removed")]
         failures = (result for node in nodes if not (result := look(context, node)).passes)
-        return worst_of(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
+        return worst_of(failures, ok(f"nodes checked: {len(nodes)}", cluster="source"))
 
     return check_all
 
@@ -204,7 +204,7 @@ def _of_each_machine(look: Callable[[Context, Node], CheckResult]) -> CheckFunct
 )
 @_of_each_machine
 def k3s_service_can_be_controlled(context: Context, node: Node) -> CheckResult:
-    """Commands run as root on the machine, one systemd unit runs K3s, and a server can be told where to join again."""
+    """Commands run as root on the node, one systemd unit runs K3s, and a server can be told where to join again."""
     host = machine_of(context, node.name)
     reason, fix = hosts_of(context).obstacle(host, timeout=_TIMEOUT)
     if reason:
@@ -221,12 +221,12 @@ def k3s_service_can_be_controlled(context: Context, node: Node) -> CheckResult:
 
 @check(scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server", settled_by=("time",))
 def k3s_api_is_elsewhere(context: Context) -> CheckResult:
-    """The kubeconfig of K3s does not lead to the machine that is switched off, unless K3s ends with it."""
+    """The K3s kubeconfig does not point to the node that is switched off, unless K3s is decommissioned with that node."""
     node, machine = context.node, context.machine
     if node is None or machine is None:
-        return unknown("the machine is not known here", cluster="source")
+        return unknown("the node is not known here", cluster="source")
     if not machine.server or machine.is_last_server or node.method == STOPPED_NODE:
-        return ok("no API server is switched off that is still needed", cluster="source")
+        return ok("no API server that is still needed is switched off", cluster="source")
     api = kube_of(context, "source").addresses()
     own = value_at(context.get(Ref("source", "Node", "", node.name)).object, "status.addresses") or ()
     others = ready_servers(context, without=node.name)
@@ -239,7 +239,7 @@ def k3s_api_is_elsewhere(context: Context) -> CheckResult:
         return block(f"K3s is reached at {api['server']}, which is {node.name} and will be switched off", fix, cluster="source")
     if machine.etcd and len(machine.other_servers) == 1 and {api["host"], *api["addresses"]} & {*kube_vip_addresses(context)}:
         # The removal from etcd ends K3s there, but not kube-vip, and the API is needed before the machine is switched off.
-        why = f"K3s is reached at {api['server']}, and kube-vip can keep that address on {node.name} after its API server has ended"
+        why = f"K3s is reached at {api['server']}, and kube-vip can keep that VIP on {node.name} after its API server has stopped"
         return report(context, "kube-vip", (), why, fix, cluster="source")
     if any(ip_address(resolved).is_loopback for resolved in api["addresses"]):
         return warn(f"K3s is reached at {api['server']}; that must not be {node.name}, or a tunnel to it", fix, cluster="source")
@@ -256,7 +256,7 @@ def vm_can_be_changed(context: Context, node: Node) -> CheckResult:
     """Proxmox lets the token detach and attach the disks of the VM, and shuts it down without cutting its power."""
     vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if not vm:  # `vm-is-the-machine` reports one that is missing
-        return ok("the machine is not a VM of Proxmox", cluster="proxmox")
+        return ok("the machine is not a Proxmox VM", cluster="proxmox")
     # A rollback changes disks only if the K3s disk was detached, and everything else is about the system with K3s.
     if vm["protected"] and (not context.rolling_back or f"detach-disk:{node.vm}" in context.changes):
         fix = Fix(to_copy=f"qm set {shell_word(node.vm)} --protection 0")
@@ -267,7 +267,7 @@ def vm_can_be_changed(context: Context, node: Node) -> CheckResult:
         why = f"VM {node.vm} is managed by HA, which cuts its power if a shutdown takes too long"
         return block(why, Fix(to_copy=shell_line(["ha-manager", "remove", f"vm:{node.vm}"])), cluster="proxmox")
     if not vm["volume"] or vm["volume"].startswith("/"):
-        why = f"VM {node.vm} does not start from a volume of a Proxmox storage, so a rollback could not attach its K3s disk again"
+        why = f"VM {node.vm} does not boot from a volume on a Proxmox storage, so a rollback could not reattach its K3s disk"
         return block(why, f"remove `vm:` of {node.name} from the plan, and convert it as a machine without Proxmox", cluster="proxmox")
     return ok(f"VM {node.vm} is neither protected nor managed by HA", cluster="proxmox")
 
@@ -275,7 +275,7 @@ def vm_can_be_changed(context: Context, node: Node) -> CheckResult:
 @check(scenario="firmware-changed", reads=("hosts", "proxmox"), sources="facts/k3s#firmware, facts/talos#architectures, facts/proxmox#uefi")
 @_of_each_machine
 def machine_firmware_fits(context: Context, node: Node) -> CheckResult:
-    """The processor and the firmware of the machine start the Talos ISO or the image of its `board`, and K3s again after a rollback."""
+    """The machine's CPU and firmware can boot the Talos ISO or the image of its `board`, and K3s again after a rollback."""
     if (machine := machine_of(context, node.name)).endswith("@"):
         return block(f"K3s has no node {node.name}", "correct `nodes` in phases/migration.yaml", cluster="source")
     processor = read_processor(partial(hosts_of(context).output, machine))
@@ -286,18 +286,18 @@ def machine_firmware_fits(context: Context, node: Node) -> CheckResult:
         return boards.compare_model(node, processor.model)
     refusal = _refusal_of_processor(node, processor.name, has_sse4=processor.has_sse4)
     refusal = refusal or _refusal_of_firmware(context, node, firmware, has_secure_boot=processor.has_secure_boot)
-    return refusal or ok(f"{node.name} is {_ARCHITECTURES[processor.name]}, and starts with {firmware.upper()}", cluster="source", value=firmware)
+    return refusal or ok(f"{node.name} is {_ARCHITECTURES[processor.name]}, and boots with {firmware.upper()}", cluster="source", value=firmware)
 
 
 def _refusal_of_firmware(context: Context, node: Node, firmware: str, *, has_secure_boot: bool) -> CheckResult | None:
     vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if vm and vm["firmware"] != firmware:
-        why = f"{node.name} was started with {firmware.upper()}, and its next start would be with {vm['firmware'].upper()}, which cannot start K3s"
+        why = f"{node.name} was booted with {firmware.upper()}, and its next boot would use {vm['firmware'].upper()}, which cannot start K3s"
         fix = Fix(to_copy=f"qm set {shell_word(node.vm)} --bios {shell_word('ovmf' if firmware == 'uefi' else 'seabios')}")
         return block(why, fix, cluster="proxmox")
     if not vm and has_secure_boot and "secureboot" not in node.machine.installer:
         return block(
-            f"Secure Boot is on in the firmware of {node.name}, so the Talos ISO would not start",
+            f"Secure Boot is on in the firmware of {node.name}, so the Talos ISO would not boot",
             "turn it off, or name an installer with Secure Boot in the plan and enroll its keys",
             cluster="source",
         )
@@ -307,7 +307,7 @@ def _refusal_of_firmware(context: Context, node: Node, firmware: str, *, has_sec
 def _refusal_of_processor(node: Node, processor: str, *, has_sse4: bool) -> CheckResult | None:
     """A VM gets the processor of its host."""
     if node.board:
-        return block(f"{node.name} ({processor}) is no board", "remove its `board` and `installer` from phases/migration.yaml", cluster="source")
+        return block(f"{node.name} ({processor}) is not a board", "remove its `board` and `installer` from phases/migration.yaml", cluster="source")
     architecture = _ARCHITECTURES.get(processor)
     if architecture is None or (architecture == "amd64" and not has_sse4 and not node.vm):
         why = f"Talos needs arm64 or x86-64-v2, and {node.name} is {processor}{' without SSE4.2' if architecture else ''}"

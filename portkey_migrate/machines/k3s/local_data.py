@@ -36,7 +36,7 @@ _SOURCES = "facts/k3s#what-k3s-brings-along, facts/kubernetes#data-on-a-nodes-di
 
 @check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES, settled_by=("time",), causes=("local-data", "order"))
 def node_disk_has_no_data(context: Context) -> CheckResult:
-    """All data on the machine was copied or exported, or has a healthy replica that stays in K3s, or the plan leaves it behind."""
+    """All data on the node was copied or exported, or has a healthy replica that stays in K3s, or the plan leaves it behind."""
     node, plan = context.node, context.plan
     if node is None:
         return unknown("the node is not known here", cluster="source")
@@ -60,11 +60,11 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     result = result.changed(fix=wait, values={**result.values, WAITS_FOR_APPS: True}) if later.passes else later
     if all(elsewhere.values()):
         return result
-    advice = "a volume on Longhorn may stay if another machine that is Ready and not cordoned has a healthy replica:"
+    advice = "a Longhorn volume may stay if another node that is Ready and not cordoned has a healthy replica:"
     first, *rest = result.fixes or [Fix()]
     commands = another_replica(context, node.name, [data.name for data in elsewhere if not elsewhere[data]])
     fix = [Fix(advice), show_replicas(context, "source"), *commands, replace(first, text=f"Otherwise, {first.text}"), *rest]
-    why = f"No other machine is known to keep a healthy replica of {listed([data.name for data in elsewhere if not elsewhere[data]], _SHOWN)}"
+    why = f"No other node is known to keep a healthy replica of {listed([data.name for data in elsewhere if not elsewhere[data]], _SHOWN)}"
     return result.changed(message=f"{result.message}. {why}", fix=fix)
 
 
@@ -83,7 +83,7 @@ def _with_replicas(passed: CheckResult, elsewhere: Mapping[Data, frozenset[str]]
     if single := sorted(data.name for data, others in elsewhere.items() if len(others) == 1):
         passed = _with_note(passed, f"Without {machine}, Longhorn has only one healthy replica of {listed(single, _SHOWN)}.")
     if last := sorted(data.name for data, others in elsewhere.items() if data.replicas and not others):
-        why = f"by default, Longhorn does not let the drain end, because {machine} has the last replica of {listed(last, _SHOWN)}"
+        why = f"by default, Longhorn does not let the drain finish, because {machine} has the last replica of {listed(last, _SHOWN)}"
         return passed.changed(verdict="warn", message=why, fix=f"this data was copied or is left behind, so {ALLOW_THE_DRAIN}")
     return passed
 
@@ -95,7 +95,7 @@ def _with_replicas(passed: CheckResult, elsewhere: Mapping[Data, frozenset[str]]
     causes=("local-data",),
 )
 def data_on_machines_is_in_the_plan(context: Context) -> CheckResult:
-    """All data on the machines that get Talos belongs to an app whose volumes are copied, or the plan leaves it behind."""
+    """All data on the nodes that get Talos belongs to an app whose volumes are copied, or the plan leaves it behind."""
     plan = context.plan
     machines = plan.k3s_machines
     found = _data_on(context, machines)
@@ -160,10 +160,10 @@ def _judge(context: Context, found: Sequence[Data], machines: Collection[str], a
         what = "; ".join(sorted({data.what for data in lost}))
         result = block(f"data on {holders} would not reach Talos: {what}", _advice(context, lost), **values)
         return result.caused_by("unassigned") if any(data.key == CLAIMS for data in lost) else result
-    names = ", ".join(sorted(machines)) or "the machines"
+    names = ", ".join(sorted(machines)) or "the nodes"
     if not uncopied:
         return ok(f"no data was found that is only on {names}", **values)
-    left = ", ".join(sorted({f"claim {data.name}" if data.key == CLAIMS else data.what for data in uncopied}))
+    left = ", ".join(sorted({f"PVC {data.name}" if data.key == CLAIMS else data.what for data in uncopied}))
     return ok(
         f"the plan leaves behind: {left}", **values, **{FOR_THE_QUESTION: f"This data is left behind, and `migrate` has no copy of it: {left}."}
     )
@@ -191,8 +191,8 @@ def _advice(context: Context, lost: Sequence[Data]) -> list[str | Fix]:
     of_apps = [mount for mount in mounts if mount.apps and any(data.name == mount.name for data in lost)]
     advice: list[str | Fix] = []
     if apps := sorted({mount.apps[0] for mount in of_apps}):
-        ways = "Give it the way `copy` in an app with `method: copy`, or move it to another computer"
-        advice += [f"the data of {listed(apps, _SHOWN)} has to reach Talos. {ways}. This shows each way, and why an app is refused:"]
+        ways = "Set it to `copy` in an app with `method: copy`, or move it to another computer"
+        advice += [f"the data of {listed(apps, _SHOWN)} has to reach Talos. {ways}. This shows each `way`, and why an app is refused:"]
         advice += [Fix(to_copy="migrate inventory")]
     if others := [data for data in lost if all(data.name != mount.name for mount in of_apps)]:
         advice += [f"move {'the rest' if apps else 'it'} to another computer, or into an app with `method: copy`."]
@@ -212,22 +212,22 @@ def _advice(context: Context, lost: Sequence[Data]) -> list[str | Fix]:
     settled_by=("time",),
 )
 def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
-    """Before the last server is converted and before `migrate finish`, each Longhorn volume of Talos has healthy replicas on two machines."""
+    """Before the last server is converted and before `migrate finish`, each Longhorn volume on Talos has healthy replicas on two nodes."""
     if not context.has_target or (context.machine is not None and not context.machine.is_last_server):
-        return skip("K3s does not end yet", cluster="target")
+        return skip("K3s is not being decommissioned yet", cluster="target")
     if (of_talos := readable(context, "target", "PersistentVolume")) is None:
-        return skip("`migrate` may not list the volumes of Talos, as with the role for a plan without data", cluster="target")
+        return skip("`migrate` may not list the volumes on Talos, as with the role for a plan without data", cluster="target")
     bound = (volume for volume in of_talos if value_at(volume, "status.phase") == "Bound")
     volumes = [volume for volume in bound if value_at(volume, "spec.csi.driver") == DRIVER]
     if not volumes:
-        return skip("Talos has no volume on Longhorn", cluster="target")
+        return skip("Talos has no Longhorn volume", cluster="target")
     replicas = readable(context, "target", "Replica")
     ready = {node["metadata"]["name"] for node in context.list("target", "Node") if is_node_ready(node)}
     claims = (volume["spec"]["claimRef"] for volume in volumes if len(healthy_machines(replicas_of(volume, replicas or ())) & ready) <= 1)
     degraded = sorted(f"{claim['namespace']}/{claim['name']}" for claim in claims)
     values: dict[str, Any] = {"value": len(degraded), "threshold": 0, "cluster": "target"}
     if not degraded:
-        return ok("each Longhorn volume of Talos has healthy replicas on two machines", **values)
+        return ok("each Longhorn volume on Talos has healthy replicas on two nodes", **values)
     what = f"Longhorn on Talos is not known to have a second healthy replica of {listed(degraded, _SHOWN)}"
     wait = "back them up, or wait for the rebuild. A detached volume needs Longhorn's setting offline-replica-rebuilding. On Talos:"
     fix: Fixes = [wait, show_replicas(context, "target")] if replicas is not None else ["allow `migrate` to list replicas.longhorn.io on Talos"]
@@ -236,13 +236,13 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
 
 @check(scenario="app-left-on-k3s", sources="facts/k3s#the-last-server")
 def everything_has_moved(context: Context) -> CheckResult:
-    """Every app and every machine of the plan has moved, so nothing needs the disks of K3s any more."""
+    """Every app and every node of the plan has moved, so nothing needs the K3s disks any more."""
     wanted = {f"app/{name}": "committed" for name in context.plan.apps} | {f"node/{name}": "joined" for name in context.plan.nodes}
     left = [subject for subject, state in wanted.items() if not context.migration.reached(subject, state)]
     if left:
         return block(f"not moved yet: {listed(left, _SHOWN)}", Fix(to_copy="migrate status"), value=len(left), threshold=0, cluster="source")
     folders = (folder for app in context.plan.apps.values() for folder in app.leave_behind)
     given_up = sorted({*folders, *(name for names in context.plan.leave_behind.values() for name in names)})
-    named = f"The disks of K3s can have the only copy of what the plan leaves behind: {listed(given_up, _SHOWN)}."
+    named = f"The K3s disks may hold the only copy of what the plan leaves behind: {listed(given_up, _SHOWN)}."
     values = {"value": 0, "threshold": 0, "cluster": "source", **({FOR_THE_QUESTION: named} if given_up else {})}
-    return ok("all apps and machines of the plan have moved", **values)
+    return ok("all apps and nodes of the plan have moved", **values)

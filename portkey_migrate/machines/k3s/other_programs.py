@@ -52,7 +52,7 @@ class _Way(NamedTuple):
 )
 @of_each_machine
 def no_program_is_lost_with_the_node(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """No Service and no DNS setting leads to a program that runs on the node outside K3s. It names all such programs and containers."""
+    """No Service and no DNS setting points to a program that runs on the node outside K3s. It names all such programs and containers."""
     read = _reader(context, node, address)
     addresses = {address, *(own.partition("/")[0] for own in chain.from_iterable(link.addresses for link in hardware.links))}
     containers = read_containers(read)
@@ -61,7 +61,7 @@ def no_program_is_lost_with_the_node(context: Context, node: Node, address: str,
         programs |= dict.fromkeys(container.ports, f"the container {container.name}")
 
     for way in _ways(context, {*addresses, node.name}, programs):
-        what = f"{way.title} leads to {programs[way.port]} on {node.name}, which ends when that node gets Talos"
+        what = f"{way.title} points to {programs[way.port]} on {node.name}, which stops when that node gets Talos"
         fix = "run that program on another computer or as an app, and enter its new address there"
         yield report(context, "other-program", [way.name], what, fix, subject=f"node/{node.name}")
 
@@ -72,7 +72,7 @@ def no_program_is_lost_with_the_node(context: Context, node: Node, address: str,
         what = f"{node.name} also runs {listed(names, _SHOWN)}. Talos will not run {'it' if len(names) == 1 else 'them'}"
         yield warn(what, "move what you still need to another computer, with its data", **{FOR_THE_QUESTION: f"{what}."})
     else:
-        yield ok(f"only K3s serves something on {node.name}")
+        yield ok(f"only K3s serves anything on {node.name}")
 
 
 def _reader(context: Context, node: Node, address: str) -> Read:
@@ -112,7 +112,7 @@ def _services(context: Context, names: Collection[str], ports: Collection[int]) 
 def _dns_settings(context: Context, addresses: Collection[str]) -> Iterator[_Way]:
     for node, address, _ in k3s_machines(context):
         if address not in addresses and not {*read_name_servers(_reader(context, node, address))}.isdisjoint(addresses):
-            yield _Way(f"the name server setting of {node.name}", node.name)
+            yield _Way(f"the DNS server setting of {node.name}", node.name)
     for config_map in context.list("source", "ConfigMap", "kube-system"):
         forwards = re.findall(r"(?m)^\s*forward\s.*", "\n".join((config_map.get("data") or {}).values()))
         name = ObjectMeta(config_map).name

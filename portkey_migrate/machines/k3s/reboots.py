@@ -70,6 +70,6 @@ PAUSE_REBOOTS_TASK = Method(
     "pause-k3s-reboots",
     _pause_reboots,
     _resume_reboots,
-    words={"moves": "stops kured and automatic updates on the machines of K3s", "back": "starts them again", "data": "none"},
+    words={"moves": "stops kured and automatic updates on the K3s nodes", "back": "starts them again", "data": "none"},
     kind="task",
 )

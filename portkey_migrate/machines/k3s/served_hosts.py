@@ -34,7 +34,7 @@ class ServedPath(NamedTuple):
 
 @check(scenario="app-left-on-k3s", reads=("source", "target"), sources="facts/k3s#the-last-server")
 def k3s_serves_nothing(context: Context) -> CheckResult:
-    """Every app has moved, and no route of K3s leads users to a Pod there, unless it is left behind or the platform of Talos serves it too."""
+    """Every app has moved, and no K3s route sends users to a Pod there, unless it is left behind or the platform on Talos serves it too."""
     left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", "committed")]
     if left:
         return block(f"not moved yet: {listed(left, _SHOWN)}", Fix(to_copy="migrate status"), value=len(left), threshold=0, cluster="source")

@@ -54,13 +54,13 @@ class TakeOverK3sAddress(TalosStep):
 _CASE = "test_all_at_once.py::test_one_machine_moves_in_one_evening_and_no_write_is_lost"
 _SOURCES = "facts/talos#a-second-virtual-address"
 _API_PORT = 6443
-_NOT_ASKED = "the plan does not ask Talos to take over the address of K3s"
+_NOT_ASKED = "the plan does not ask Talos to take over the K3s VIP"
 _DO_WITHOUT = "remove `takes-over-vip` from phases/migration.yaml"
 
 
 @check(real_case=_CASE, when="moving", reads=("talos",), sources=_SOURCES)
 def k3s_address_is_free(context: Context) -> CheckResult:
-    """K3s has ended, and nothing but Talos answers at the virtual address that its API server had."""
+    """K3s is decommissioned, and nothing but Talos answers at the VIP that its API server had."""
     if not (address := taken_over_address(context.plan)):
         return skip(_NOT_ASKED)
     if "source" in context.sides:
@@ -68,29 +68,29 @@ def k3s_address_is_free(context: Context) -> CheckResult:
     if any(context.exists(Ref("talos", VIRTUAL_ADDRESS, machine, address)) for machine in running_control_planes(context)):
         return ok(f"Talos has begun to take over {address}", cluster="talos")
     if context.try_port(address, _API_PORT, "", 3.0, 0.0).connection != CLOSED:
-        return block(f"something answers at {address}:{_API_PORT}", f"switch off what has this address, or {_DO_WITHOUT}", cluster="source")
+        return block(f"something answers at {address}:{_API_PORT}", f"switch off whatever has this IP address, or {_DO_WITHOUT}", cluster="source")
     return ok(f"nothing answers at {address}:{_API_PORT}", cluster="source")
 
 
 @check(real_case="test_talos_installation.py::test_running_machine_gets_a_second_virtual_address", reads=("talos",), sources=_SOURCES)
 def talos_accepts_k3s_address(context: Context) -> CheckResult:
-    """Each control plane accepts its configuration with the virtual address of K3s, in a dry run and without a restart."""
+    """Each control plane accepts its configuration with the K3s VIP, in a dry run and without a restart."""
     if not (address := taken_over_address(context.plan)):
         return skip(_NOT_ASKED)
     if not (machines := running_control_planes(context)):
         return block("Talos reports no control plane", _DO_WITHOUT, cluster="target")
     for machine in machines:
         if reason := talos_of(context).try_virtual_address(machine, address):
-            return block(f"{machine} refuses the address {address}: {reason}", f"correct its configuration, or {_DO_WITHOUT}", cluster="talos")
+            return block(f"{machine} refuses the VIP {address}: {reason}", f"correct its configuration, or {_DO_WITHOUT}", cluster="talos")
     if len(machines) > 1 and (alone := [machine for machine in machines if len(talos_of(context).discovered(machine)) <= 1]):
-        why = f"discovery has found no other machine on {', '.join(alone)}, so apps can be down for a minute while an API server restarts"
-        return warn(why, f"let the machines reach Talos' discovery service, or {_DO_WITHOUT}", cluster="talos")
+        why = f"discovery has found no other node on {', '.join(alone)}, so apps can be down for a minute while an API server restarts"
+        return warn(why, f"let the nodes reach Talos' discovery service, or {_DO_WITHOUT}", cluster="talos")
     return ok(f"{address} is valid for {', '.join(machines)}", cluster="talos")
 
 
 @check(real_case=_CASE, when="moving", reads=("target",), timeout=180.0, sources=_SOURCES)
 def talos_answers_at_k3s_address(context: Context) -> CheckResult:
-    """The API server of Talos answers at the virtual address that K3s had, with a certificate for it."""
+    """The API server on Talos answers at the VIP that K3s had, with a certificate for it."""
     if not (address := taken_over_address(context.plan)):
         return skip(_NOT_ASKED)
     if problem := kube_of(context, "target").problem_at(address):

@@ -58,7 +58,7 @@ def vm_id_is_free(context: Context) -> CheckResult:
     other = proxmox_of(context).vms().get(str(node.vm))
     values = {"value": other["name"] if other else "none", "threshold": "none", "cluster": "proxmox"}
     if other:
-        return block(f"VM {node.vm} exists already: {other['name']} on {other['node']}", "choose another `vm:` in phases/migration.yaml", **values)
+        return block(f"VM {node.vm} already exists: {other['name']} on {other['node']}", "choose another `vm:` in phases/migration.yaml", **values)
     return ok(f"no VM has the id {node.vm}", **values)
 
 
@@ -77,12 +77,12 @@ def _host(context: Context) -> str:
     sources="facts/proxmox#room-for-a-machine",
 )  # fmt: skip
 def proxmox_has_room(context: Context) -> CheckResult:
-    """The storage has room for the new disk, and for a new VM the host has enough free memory."""
+    """The storage has enough free space for the new disk, and for a new VM the host has enough free memory."""
     node, host = context.node, _host(context)
     if node is None:
         return unknown("the node is not known here", cluster="proxmox")
     if not host:
-        return ok("the machine is not a VM of Proxmox", cluster="proxmox")
+        return ok("the machine is not a Proxmox VM", cluster="proxmox")
     storage, needed = node.machine.storage, node.machine.disk * GIB
     space = proxmox_of(context).free_storage(host, storage)
     values: dict[str, Any] = {"value": f"{(space or 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
@@ -108,7 +108,7 @@ def talos_iso_exists(context: Context) -> CheckResult:
     if node is None:
         return unknown("the node is not known here", cluster="proxmox")
     if not host:
-        return ok("the machine is not a VM of Proxmox", cluster="proxmox")
+        return ok("the machine is not a Proxmox VM", cluster="proxmox")
     iso = node.machine.iso
     values = {"value": iso or "none", "threshold": "an ISO", "cluster": "proxmox"}
     if not iso:
@@ -126,7 +126,7 @@ def talos_iso_exists(context: Context) -> CheckResult:
     settled_by_tasks=("pause-k3s-reboots",),
 )
 def reboots_are_paused(context: Context) -> CheckResult:
-    """No machine of K3s reboots by itself: kured is locked, and no timer installs updates."""
+    """No K3s node reboots by itself: kured is locked, and no timer installs updates."""
     active, fixes = [], []
     for one in context.list("source", "DaemonSet"):
         name, namespace = one["metadata"]["name"], one["metadata"]["namespace"]
@@ -144,8 +144,8 @@ def reboots_are_paused(context: Context) -> CheckResult:
                 fixes.append(Fix(to_copy=shell_line(hosts_of(context).command(machine, f"systemctl disable --now {name}"))))
     values = {"value": len(active), "threshold": 0, "cluster": "source"}
     if active:
-        return block(f"these can reboot a machine during the conversion: {', '.join(active)}", fixes, **values)
-    return ok(f"no machine reboots by itself ({len(nodes)} checked)", **values)
+        return block(f"these can reboot a node during the conversion: {', '.join(active)}", fixes, **values)
+    return ok(f"no node reboots by itself ({len(nodes)} checked)", **values)
 
 
 # ---- the privileges of the API token (facts/proxmox#privileges) ----

@@ -23,7 +23,7 @@ class DetachEfiDisk(VmStep):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if not _has_that_of_k3s(observed, context):
-            raise Blocked(f"VM {self.vm} has another EFI disk than before")
+            raise Blocked(f"VM {self.vm} has a different EFI disk than before")
         return {f"config.{EFI_DISK}": None}
 
 

@@ -73,12 +73,12 @@ class StartRestoredVm(PowerOn):
         except Unreachable:
             if not self.nodes and context.clock.monotonic() - began > _ELECTION:
                 return ok(f"VM {self.vm} runs, and K3s needs more servers")
-            return _waiting("K3s does not answer yet", "the API of K3s")
+            return _waiting("K3s does not answer yet", "the K3s API")
         # The restored Nodes are Ready in any case. Only a Lease that changes shows that its node runs, and that etcd accepts writes.
         renewed = {lease["metadata"]["name"]: value_at(lease, "spec.renewTime") for lease in leases}
         first = context.observations.setdefault(f"{self.name} leases", renewed)
         if silent := [node for node in self.nodes if renewed.get(node) in (None, first.get(node))]:
-            return _waiting(f"no report yet from {', '.join(silent)}", "the nodes of K3s")
+            return _waiting(f"no report yet from {', '.join(silent)}", "the K3s nodes")
         return ok(f"K3s accepts writes, and has reports from {listed(self.nodes)}" if self.nodes else f"VM {self.vm} runs, and K3s answers")
 
 

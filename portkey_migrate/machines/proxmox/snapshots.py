@@ -108,7 +108,7 @@ _AGAIN = Fix(to_copy="migrate advance task vm-snapshots")
 def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
     """When the newest snapshot of each existing VM was created, by the name of its machine, or a check result if this is not known."""
     if not context.plan.vms:
-        return skip("no machine of the plan is a VM of Proxmox")
+        return skip("no node of the plan is a Proxmox VM")
     try:
         vms = {vm["metadata"]["name"]: vm for vm in context.list("proxmox", "VM")}
     except Usage as error:  # Proxmox is not configured, which is reported like a failed check

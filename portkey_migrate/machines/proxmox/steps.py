@@ -66,7 +66,7 @@ class VmStep(Step):
         error = str(task.get("exitstatus", "")) if task else ""
         if error and not is_success(error) and not any(own in error for own in _OWN_REQUEST_ERRORS):
             return block(f"VM {self.vm}: {error}", Fix(to_copy=f"qm config {shell_word(self.vm)}"), vm=self.vm, exitstatus=error)
-        return not_yet(f"VM {self.vm} is not changed yet", watch=watch, waits_for=ends, vm=self.vm)
+        return not_yet(f"VM {self.vm} has not been changed yet", watch=watch, waits_for=ends, vm=self.vm)
 
 
 # ---- power ----
@@ -111,7 +111,7 @@ class DetachDisk(VmStep):
         config, machine = _config(observed, self.vm), _machine(context)
         if config.get(machine.disk, "").partition(",")[0] != machine.volume or not machine.volume:
             raise Blocked(
-                f"VM {self.vm} has another system disk than before: {config.get(machine.disk, 'none')[:100]}", why=f"expected {machine.volume}"
+                f"VM {self.vm} has a different system disk than before: {config.get(machine.disk, 'none')[:100]}", why=f"expected {machine.volume}"
             )
         order = boot_order(config)
         left = [device for device in order if device != machine.disk]

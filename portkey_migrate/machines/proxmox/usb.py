@@ -45,7 +45,7 @@ class _OfUsbDevice(Step):
     def _on_its_node(self, context: Context) -> Ref:
         node = context.plan.nodes.get(self.node)
         if node is None or not node.vm:
-            raise Blocked(f"{self.node} is not a VM of Proxmox", hint="migrate lint")
+            raise Blocked(f"{self.node} is not a Proxmox VM", hint="migrate lint")
         return usb_devices.ref_of(node.vm, self.mapping)
 
 
@@ -102,7 +102,7 @@ def _question(app: App, side: str) -> list[Item]:
 
 @check(scenario="usb-mapping-missing", reads=("proxmox",), needs_target=False, sources="facts/proxmox#usb-devices", settled_by=("time",))
 def usb_device_can_be_mapped(context: Context) -> CheckResult:
-    """The resource mapping in `usb` of the app lists the host of its Talos node, and that VM takes a USB device while it runs."""
+    """The resource mapping in the app's `usb` lists the host of its Talos node, and that VM accepts a USB device while it runs."""
     if context.app is None or not context.app.usb:
         return skip("the app has no `usb`")
     name, mapping = context.app.usb
@@ -118,5 +118,5 @@ def usb_device_can_be_mapped(context: Context) -> CheckResult:
     if vm and not proxmox.takes_usb_devices(node.vm):
         settings = shell_line(["qm", "set", str(node.vm), "--ostype", "l26", "--hotplug", "network,disk,usb"])
         fixes = [Fix(f"on {host}", settings), Fix("then restart the VM", shell_line(["qm", "reboot", str(node.vm)]))]
-        return block(f"VM {node.vm} of {name} takes no USB device while it runs", fixes, cluster="proxmox")
+        return block(f"VM {node.vm} of {name} does not accept a USB device while it runs", fixes, cluster="proxmox")
     return ok(f"the USB mapping {mapping} lists {host}", cluster="proxmox")

@@ -28,7 +28,7 @@ _TOLERANCE = 0.88
 #: For a board that starts from the network, and so has no disk to compare with.
 _USUAL_CARD = 32 * _GB
 _PAGE = "docs/reference/machines.md#boards"
-LOOK_FOR_ANOTHER_MAC = "Under Talos, this board can have another MAC address. If your DHCP server shows a new one, reserve the address for that"
+LOOK_FOR_ANOTHER_MAC = "Under Talos, this board can have a different MAC address. If your DHCP server shows a new one, reserve the IP address for it"
 
 
 def medium_of(node: Node) -> str:
@@ -49,10 +49,10 @@ def image_of(node: Node, plan: Plan) -> Build:
     )
     overlays = {NO_EXTENSIONS: "", **overlays_by_id(plan)}
     if build is None or build.platform != METAL or build.variant or overlays.get(build.schematic, board.overlay) != board.overlay:
-        raise Blocked(f"{node.name} needs an installer of the Image Factory with the overlay {board.overlay}", fix=fix)
+        raise Blocked(f"{node.name} needs an Image Factory installer with the overlay {board.overlay}", fix=fix)
     for other in plan.nodes.values():
         if other.board != node.board and build.schematic in installer_of(other, plan).image:
-            raise Blocked(f"{node.name} and {other.name} are different kinds of machines, so each needs an installer of its own", fix=fix)
+            raise Blocked(f"{node.name} and {other.name} are different kinds of machines, so each needs its own installer", fix=fix)
     if _numbers(build.version) < _numbers(board.since):
         why = f"Talos {build.version} has no overlay for the {board.title} {node.name}"
         raise Blocked(why, fix=Fix(f"set {board.since} or later in `talos` and `installer` of phases/migration.yaml"))
@@ -99,9 +99,9 @@ def compare_model(node: Node, model: str) -> CheckResult:
         ]
         return block(f"Talos has no overlay for {node.name} ({named})", fix, cluster="source")
     if board is None:
-        return warn(f"{node.name} ({named}) starts Talos only if it is a {BOARDS[node.board].title}, as the plan says", cluster="source")
+        return warn(f"{node.name} ({named}) boots Talos only if it is a {BOARDS[node.board].title}, as the plan says", cluster="source")
     if "Compute Module" in model or board.medium != CARD:
-        why = f"{node.name} is a {named}. If it has eMMC, it starts from that, and writing to it can destroy K3s: see {_PAGE}"
+        why = f"{node.name} is a {named}. If it has eMMC, it boots from that, and writing to it can destroy K3s: see {_PAGE}"
         return warn(why, "save an image of the eMMC first", cluster="source", **{FOR_THE_QUESTION: f"{why}.", ABOUT_THE_DRAIN: True})
     return ok(f"{node.name} is a {named}", cluster="source")
 
@@ -113,8 +113,8 @@ def card_to_prepare(node: Node, plan: Plan, hardware: Hardware) -> CheckResult:
     statement = f"First write Talos for {node.name} to {card}: download {image.card_url} and write it with Raspberry Pi Imager or balenaEtcher."
     fix = how_to_write(node, image)
     if medium_of(node) == CARD and any(disk.has_k3s and "mmcblk" not in disk.name for disk in hardware.disks):
-        statement += f" K3s is on another kind of disk, from which this board may not start Talos: see {_PAGE}."
-        fix.append(Fix(f"Talos may not start from an SSD, as K3s does. For a smaller card, set `disk` of the node to its GB: {_PAGE}"))
+        statement += f" K3s is on another kind of disk, from which this board may not boot Talos: see {_PAGE}."
+        fix.append(Fix(f"Talos may not boot from an SSD as K3s does. For a smaller card, set the node's `disk` to its size in GB: {_PAGE}"))
     values = {ON_MACHINE: node.name, FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True}
     return warn(f"have {card} with Talos ready", fix, **values)
 
@@ -130,18 +130,18 @@ def compare_release(node: Node, plan: Plan, running: Release) -> CheckResult:
         why = f"the card of {node.name} has the schematic {running.schematic[:12] or 'none'}, and the plan has {wanted.schematic[:12]}"
     else:
         return ok(f"the card has Talos {wanted.version} with the plan's schematic", cluster="talos")
-    return block(why, [*how_to_write(node, wanted), f"start {node.name} from it"], cluster="talos", **{OWNER_CAN_MEND: True})
+    return block(why, [*how_to_write(node, wanted), f"boot {node.name} from it"], cluster="talos", **{OWNER_CAN_MEND: True})
 
 
 def new_card(node: Node, old: Hardware, disks: Sequence[Disk], system_disk: str) -> Disk:
     """The disk on which Talos will keep its data. `disks`, `system_disk`: as Talos reports them. Raises `Blocked` unless it is the planned one."""
     card = next((disk for disk in disks if disk.name == system_disk), None)
     if card is None:  # with a configuration, the installer would run and erase a disk
-        raise Blocked(f"{node.name} has not started from a card or disk with Talos", fix=Fix(f"write the board's image, and not an ISO: {_PAGE}"))
+        raise Blocked(f"{node.name} has not booted from a card or disk with Talos", fix=Fix(f"write the board's image, and not an ISO: {_PAGE}"))
     if other := next((disk for disk in disks if disk.has_talos and disk is not card), None):
         why = f"{node.name} has Talos on {card} and on {other}, and could use the wrong one"
         raise Blocked(why, fix=Fix(f"switch {node.name} off, disconnect the one that you have not just written, and start it again"))
     if card.size < (least := least_size(node, old)):
         fix = Fix(f"use a larger one. If your data fits on this one, set for {node.name} in phases/migration.yaml", f"disk: {card.size // GIB}")
-        raise Blocked(f"{node.name} has started from {card}, and the plan counts on at least {least // _GB} GB", fix=fix)
+        raise Blocked(f"{node.name} has booted from {card}, but the plan expects at least {least // _GB} GB", fix=fix)
     return card

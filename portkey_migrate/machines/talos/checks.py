@@ -93,25 +93,25 @@ def talosctl_has_the_machines_version(context: Context) -> CheckResult:
     wanted = context.plan.target.facts.get("talos", "")
     if not wanted:
         fix = Fix(to_copy=f"target: {{talos: {PROPOSED_TALOS}}}")
-        return unknown("the plan does not say which version of Talos the machines get", fix, cluster="talos")
+        return unknown("the plan does not say which Talos version the nodes get", fix, cluster="talos")
     try:
         found = talos_of(context).version()
     except Usage as error:  # it is not installed or does not run, which is reported like a failed check
         return block(error.what, [Fix(to_copy=line) for line in download(wanted)], value="", threshold=wanted, cluster="talos")
     values = {"value": found, "threshold": wanted, "cluster": "talos"}
     if minor(found) != minor(wanted):
-        why = f"talosctl is {found or 'of an unknown version'}, and the machines get Talos {wanted}"
+        why = f"talosctl is {found or 'of an unknown version'}, and the nodes get Talos {wanted}"
         return block(why, [Fix(to_copy=line) for line in download(wanted)], **values)
     return ok(f"talosctl is {found}", **values)
 
 
 @check(blocks=False, scenario="talos-secrets-not-copied", reads=("talos",), sources="facts/talos#secrets")
 def talos_secrets_are_backed_up(context: Context) -> CheckResult:
-    """The folder `backup` in your settings has a copy of the secrets of the new cluster. Without them, no machine can be added or repaired."""
+    """The `backup` directory in your settings has a copy of the new cluster's secrets. Without them, no node can be added or repaired."""
     secrets = talos_of(context).secrets()
     values = {"value": 1 + secrets["copied"], "threshold": 2, "cluster": "talos"}
     if not secrets["exists"]:
-        return warn("the new cluster has no secrets yet", "they are made before the first machine is installed", **{**values, "value": 0})
+        return warn("the new cluster has no secrets yet", "they are generated before the first node is installed", **{**values, "value": 0})
     if secrets["copied"]:
         return ok(f"{secrets['copy']} has the same content", **values)
     copy = secrets["copy"] or "FOLDER/secrets.yaml"
@@ -122,9 +122,9 @@ def talos_secrets_are_backed_up(context: Context) -> CheckResult:
 
 @check(scenario="talos-configuration-invalid", reads=("talos",), sources="facts/talos#machine-configuration")
 def talos_configuration_is_valid(context: Context) -> CheckResult:
-    """The versions and addresses of the plan fit together, and `talosctl validate` accepts the configuration of the node (for a task: of all)."""
+    """The versions and IP addresses in the plan fit together, and `talosctl validate` accepts the node's configuration (for a task: every node's)."""
     if talosctl_has_the_machines_version(context).verdict == "block":
-        return skip("talosctl has another version", cluster="talos")
+        return skip("talosctl has a different version", cluster="talos")
     nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
     if problems := [*dict.fromkeys(problem for node in nodes for problem in plan_problems(context.plan, node))]:
         return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos").caused_by(
@@ -162,7 +162,7 @@ def _setup(context: Context, node: Node) -> Setup:
 
 @check(scenario="machine-of-another-node", reads=("talos", "proxmox"), timeout=_BOOT, sources="facts/talos#the-right-machine")
 def machine_is_in_maintenance(context: Context) -> CheckResult:
-    """Talos waits for a configuration at the node's address, and the machine there has the node's MAC address."""
+    """Talos waits for a configuration at the node's IP address, and the machine there has the node's MAC address."""
     if context.node is None:
         return unknown("only a node has a machine", cluster="talos")
     name, address = _machine(context)
@@ -171,9 +171,9 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     values = {"value": machine["stage"], "threshold": "maintenance", "address": address, "cluster": "talos"}
     if machine["configured"]:
         fix = Fix(to_copy=talosctl_line(context, address, "get", "machinestatus"))
-        return block(f"{name} ({address}) has a configuration already", fix, **values)
+        return block(f"{name} ({address}) already has a configuration", fix, **values)
     if machine["stage"] != "maintenance":
-        return not_yet(f"{name} ({address}) {state_of(machine)}", watch=MACHINES, waits_for="the machine to start from the ISO", **values)
+        return not_yet(f"{name} ({address}) {state_of(machine)}", watch=MACHINES, waits_for="the machine to boot from the ISO", **values)
     macs = talos_of(context).macs(address)
     values |= {"value": ", ".join(macs), "threshold": wanted}
     if not wanted:
@@ -190,16 +190,16 @@ def _compare_macs(context: Context, node: Node, wanted: str, macs: Sequence[str]
     waits: dict[str, Any] = {OWNER_CAN_MEND: True} if node.board or replaced else {}
     set_mac = f"set for {node.name} in phases/migration.yaml"
     if replaced and replaced in macs and not (node.config and wanted in macs):
-        why = f"{node.name} still has the card {replaced}, which had its address on K3s, and the plan names {wanted}"
-        return block(why, Fix(f"keep the cable in that card, and {set_mac}", f'mac: "{replaced}"'), **waits)
+        why = f"{node.name} still has the network interface {replaced}, which had its IP address on K3s, and the plan names {wanted}"
+        return block(why, Fix(f"keep the cable in that interface, and {set_mac}", f'mac: "{replaced}"'), **waits)
     if wanted in macs:
         return ok(f"{node.name} waits for its configuration at {address}")
     owner = next((other.name for other in context.plan.nodes.values() if mac_of(context, other) in macs), "")
     found = f"has the MAC address {', '.join(macs)} and not {wanted}"
-    own_addresses = f"give {node.name} the address {address}, and the other machine its own"
+    own_addresses = f"give {node.name} the IP address {address}, and the other machine its own"
     if waits and not owner:
         lines = [FileEdit(to_copy=f'mac: "{mac}"') for mac in macs]
-        which = " the line of the card with the cable" if len(macs) > 1 else ""
+        which = " the line for the network interface with the cable" if len(macs) > 1 else ""
         fix = [FileEdit(f"if that machine is {node.name}, {set_mac}{which}:"), *lines, Fix(f"otherwise {own_addresses}")]
         return block(f"the machine at {address} {found}", fix, **waits)
     return block(f"the machine at {address} is {owner or 'a machine that is not in the plan'}, not {node.name}: it {found}", own_addresses, **waits)
@@ -236,13 +236,13 @@ def _outdated_value(context: Context, node: Node, disk: Disk) -> str:
         return f"{recorded.disk or 'no disk'}, and the disk for Talos is {disk}"
     if recorded.mac != planned.mac:
         return f"{recorded.mac}, and the MAC address is {planned.mac}"
-    return "other files than the plan" if (recorded.own, recorded.patches) != (planned.own, planned.patches) else ""
+    return "different files than the plan" if (recorded.own, recorded.patches) != (planned.own, planned.patches) else ""
 
 
 @check(scenario="talos-not-installed", reads=("talos",), timeout=_INSTALL, sources="facts/talos#stages-of-a-machine")
 @_needs_talos
 def talos_runs_from_its_disk(context: Context) -> CheckResult:
-    """Talos is installed on the machine, and has started from its disk and not from the ISO."""
+    """Talos is installed on the machine, and has booted from its disk and not from the ISO."""
     name, address = _machine(context)
     if context.node is not None and waits_for_bootstrap(context, context.node):
         return skip(f"{name} is a worker, which may not answer before the bootstrap; it is checked when it joins", cluster="talos")
@@ -252,7 +252,7 @@ def talos_runs_from_its_disk(context: Context) -> CheckResult:
         return not_yet(f"{name} {state_of(machine)}", watch=MACHINES, waits_for="Talos to be installed", **values)
     disk = talos_of(context).system_disk(address)
     if not disk:
-        return not_yet(f"{name} still runs from the ISO", watch=MACHINES, waits_for="Talos to start from its disk", **values)
+        return not_yet(f"{name} still runs from the ISO", watch=MACHINES, waits_for="Talos to boot from its disk", **values)
     return ok(f"{name} runs Talos from its disk, which Talos calls {disk}", disk=disk, **values)
 
 
@@ -276,7 +276,7 @@ def node_has_joined(context: Context) -> CheckResult:
     if is_control_plane or has_role:
         members = {one["name"]: one["learner"] for one in talos_of(context).members(address)}
         if members.get(name, True):
-            state = "is still a learner of etcd" if name in members else "is no member of etcd"
+            state = "is still a learner of etcd" if name in members else "is not a member of etcd"
             return not_yet(f"{name} {state}", watch=MACHINES, waits_for="etcd to make it a full member", **values)
     machine = talos_of(context).machine(address)
     # The Node of a control plane can be Ready before its API server runs, and before it has its role (facts/talos#joining).
@@ -285,7 +285,7 @@ def node_has_joined(context: Context) -> CheckResult:
         return _with_waiting_services(context, not_yet(f"{name} {state}", watch=MACHINES, waits_for="Talos to start all its services", **values))
     if address not in (reported := addresses_of(node)):
         fix = "unless that is intended, set machine.kubelet.nodeIP.validSubnets in its configuration"
-        return warn(f"{name} has joined with the address {', '.join(reported)}, not {address}", fix, **values)
+        return warn(f"{name} has joined with the IP address {', '.join(reported)}, not {address}", fix, **values)
     return ok(f"{name} has joined the new cluster", **values)
 
 
@@ -309,19 +309,19 @@ def _with_waiting_services(context: Context, result: CheckResult) -> CheckResult
 
 @check(scenario="talos-bootstrapped-elsewhere", reads=("talos",), sources="facts/talos#bootstrap-once")
 def talos_is_not_bootstrapped(context: Context) -> CheckResult:
-    """No control plane of Talos has etcd data. A second bootstrap would create a second cluster."""
+    """No Talos control plane has etcd data. A second bootstrap would create a second cluster."""
     installed = control_planes(context)
     with_data = [one.name for one in installed if context.get(one).object is not None]
     values = {"value": len(with_data), "threshold": 0, "cluster": "talos"}
     if with_data:
-        return block(f"etcd was bootstrapped already: {', '.join(with_data)} has data", Fix(to_copy="migrate history task bootstrap-etcd"), **values)
+        return block(f"etcd was already bootstrapped: {', '.join(with_data)} has data", Fix(to_copy="migrate history task bootstrap-etcd"), **values)
     return ok(f"no etcd data on {', '.join(one.name for one in installed) or 'any machine'}", **values)
 
 
 @check(scenario="talos-member-down", reads=("talos",), timeout=600.0, sources="facts/talos#bootstrap-once")
 @_needs_talos
 def talos_is_bootstrapped(context: Context) -> CheckResult:
-    """The etcd of Talos has a full member, so that other control planes can join it."""
+    """Talos' etcd has a full member, so that other control planes can join it."""
     if context.node is not None and not context.has_target:
         return block("the new cluster does not exist yet", Fix(to_copy="migrate advance task bootstrap-etcd"), cluster="talos")
     first = first_control_plane(context)
@@ -336,7 +336,7 @@ def talos_is_bootstrapped(context: Context) -> CheckResult:
 @check(scenario="target-api-down", reads=("target",), timeout=900.0, sources="facts/talos#an-address-of-its-own")
 @_needs_talos
 def target_api_answers(context: Context) -> CheckResult:
-    """The API server of the new cluster answers at its virtual address."""
+    """The API server of the new cluster answers at its VIP."""
     created = pins_of(context).created()
     return ok(f"{created['server']} answers ({created['version']})", value=created["uid"], cluster="target")
 
@@ -345,7 +345,7 @@ def target_api_answers(context: Context) -> CheckResult:
 def target_is_unused(context: Context) -> CheckResult:
     """No app was moved to the new cluster, and only the control plane that was bootstrapped is in it, without volumes on its disk."""
     if not context.has_target:
-        return ok("the target does not exist", cluster="target")
+        return ok("the Talos cluster does not exist", cluster="target")
     plan, first = context.plan, context.changes.get("bootstrap-etcd")
     kept = {first.ref.name} if first is not None else set[str]()
     on_talos = "started" if plan.moves_at_once else "prepared"
@@ -422,7 +422,7 @@ def _list_members(context: Context, answering: Sequence[str]) -> Fix:
 
 @check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members", settled_by=("node", "time"))
 def talos_etcd_is_healthy(context: Context) -> CheckResult:
-    """Every control plane of Talos is a full member of its etcd and answers, so that another one can join."""
+    """Every Talos control plane is a full member of its etcd and answers, so that another one can join."""
     if not context.has_target:
         return ok("the new cluster does not exist yet", cluster="talos")
     members, answering = _etcd(context)
@@ -431,29 +431,29 @@ def talos_etcd_is_healthy(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(names) - len(sick), "threshold": len(names), "cluster": "talos"}
     if sick or not names:
         fix = _list_members(context, answering)
-        return block(f"these control planes of Talos do not work in its etcd: {', '.join(sick) or 'all'}", fix, **values)
+        return block(f"these Talos control planes are not working members of its etcd: {', '.join(sick) or 'all'}", fix, **values)
     return ok(f"{len(names)} of {len(names)} members answer", **values)
 
 
 @check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members")
 def talos_etcd_has_3_of_3(context: Context) -> CheckResult:
-    """The etcd of Talos has three full members, and all of them answer. Then it survives the loss of one."""
+    """Talos' etcd has three full members, and all of them answer. Then it survives the loss of one."""
     members, answering = _etcd(context)
     missing = sorted(name for name, learner in members.items() if learner or name not in answering)
     values = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
     if len(members) != _ETCD_SIZE or missing:
         why = f"; not working: {', '.join(missing)}" if missing else ""
         fix = _list_members(context, answering)
-        return block(f"the etcd of Talos has {count(len(members), 'member')}, not {_ETCD_SIZE}{why}", fix, **values)
+        return block(f"Talos' etcd has {count(len(members), 'member')}, not {_ETCD_SIZE}{why}", fix, **values)
     return ok(f"{_ETCD_SIZE} of {_ETCD_SIZE} members answer: {', '.join(sorted(members))}", **values)
 
 
 @check(scenario="talos-member-left", reads=("target", "talos"), sources="facts/etcd#removing-a-member")
 def talos_keeps_quorum(context: Context) -> CheckResult:
-    """The etcd of Talos works without this node: more than half of the other members answer. The last one leaves only if no app is there."""
+    """Talos' etcd works without this node: more than half of the other members answer. The last one leaves only if no app is there."""
     name, node = _machine(context)[0], context.node
     if not context.has_target or (node is not None and (node.becomes != CONTROL_PLANE or f"apply-config:{name}" not in context.changes)):
-        return ok(f"{name} is not in the etcd of Talos", cluster="talos")
+        return ok(f"{name} is not a member of Talos' etcd", cluster="talos")
     try:
         members, answering = _etcd(context)
     except Unreachable as error:
@@ -461,9 +461,9 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
         # No app can return to K3s before its last server has.
         if apps and not (context.machine is not None and context.machine.is_last_server):
             fix = Fix("if Talos will not answer again", f"migrate rollback app {apps[0]} --talos-is-off")
-            result = not_yet(f"{error.what}, and these apps are there: {', '.join(apps)}", waits_for="etcd to choose a leader")
+            result = not_yet(f"{error.what}, and these apps are there: {', '.join(apps)}", waits_for="etcd to elect a leader")
             return result.changed(fix=fix, values={RETRY_AFTER: 2.0, "cluster": "talos"})
-        return warn(f"{error.what}: nobody knows whether its etcd works without {name}", cluster="talos")
+        return warn(f"{error.what}: it is not known whether its etcd works without {name}", cluster="talos")
     others = [one for one, learner in members.items() if one != name and not learner]
     working = [one for one in others if one in answering]
     needed = len(others) // 2 + 1
@@ -472,7 +472,7 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
         return _ends_cluster(context, name).changed(values=values)
     if len(working) < needed:
         silent = ", ".join(sorted({*others} - {*working}))
-        return block(f"without {name}, the etcd of Talos loses its quorum: {silent} does not answer", _list_members(context, answering), **values)
+        return block(f"without {name}, Talos' etcd loses its quorum: {silent} does not answer", _list_members(context, answering), **values)
     return ok(f"{len(working)} of {len(others)} other members answer", **values)
 
 
@@ -483,12 +483,12 @@ def _ends_cluster(context: Context, name: str) -> CheckResult:
     if nodes:
         phase = plan.phase_of(f"node/{name}")  # also rolls back what creates the cluster
         fix = Fix(to_copy=f"migrate rollback phase {phase}")
-        return block(f"no other control plane of Talos answers, and these nodes would lose their cluster: {', '.join(nodes)}", fix)
+        return block(f"no other Talos control plane answers, and these nodes would lose their cluster: {', '.join(nodes)}", fix)
     apps = [app for app in plan.apps if context.migration.reached(f"app/{app}", "prepared")]
     if apps:
-        why = f"no other control plane of Talos answers, and these apps are there: {', '.join(apps)}"
+        why = f"no other Talos control plane answers, and these apps are there: {', '.join(apps)}"
         return block(why, Fix(to_copy=f"migrate rollback app {apps[0]} --to planned"))
-    return warn(f"the etcd of Talos has no other member that answers: the new cluster ends with {name}")
+    return warn(f"no other member of Talos' etcd answers: the new cluster is lost with {name}")
 
 
 # ---- addresses ----
@@ -513,8 +513,8 @@ def addresses_have_one_owner(context: Context) -> CheckResult:
     values = {"value": len(twice), "threshold": 0, "cluster": "both"}
     if twice:
         why = "; ".join(f"{address}: {sides['source']} on K3s and {sides['target']} on Talos" for address, sides in sorted(twice.items()))
-        return block(f"both clusters use {why}", "give one of them another address, or remove it there", **values)
-    return counted([*addresses_in_pools(context)], f"no address is used by both clusters ({len(owners)} checked)", "both")
+        return block(f"both clusters use {why}", "give one of them another IP address, or remove it there", **values)
+    return counted([*addresses_in_pools(context)], f"no IP address is used by both clusters ({len(owners)} checked)", "both")
 
 
 def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:

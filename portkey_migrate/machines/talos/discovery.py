@@ -127,7 +127,7 @@ def mac_of(context: Context, node: Node) -> str:
 def other_owner_of_mac(plan: Plan, node: Node, address: str, old: Hardware) -> str:
     """The other node, or the card in another network, that has the node's `mac`; "" if none has."""
     nodes = [other.name for other in plan.nodes.values() if other.name != node.name and other.mac == node.mac]
-    cards = ["one of its other cards" for card in network.cards(old, address, plan)[1:] if card["mac"] == node.mac]
+    cards = ["one of its other network interfaces" for card in network.cards(old, address, plan)[1:] if card["mac"] == node.mac]
     return next(iter([*nodes, *cards]), "")
 
 
@@ -156,7 +156,7 @@ def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
         advice = by_link if node.config else Fix(to_copy=f"migrate rollback node {node.name}")
         raise Blocked(f"Talos would erase {other} of {node.name}, which is not empty and was not named in a question", fix=advice)
     if sent_configuration(context, node) and (used := next((disk for disk in now if disk.has_talos and disk not in disks), None)):
-        fix = Fix(f"restart {node.name}, choose the entry that resets Talos in the boot menu of the ISO, and then start the ISO again")
+        fix = Fix(f"restart {node.name}, choose the entry that resets Talos in the boot menu of the ISO, and then boot the ISO again")
         raise Blocked(f"an earlier installation has left {used} of {node.name}, which Talos would use instead of {disks[0]}", fix=fix)
     install_disk.refuse_other_disk_in_patches(now, disks, node, context.plan.home)
     return disks, install_disk.name_in_configuration(disks[0], now)

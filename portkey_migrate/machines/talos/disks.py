@@ -67,10 +67,10 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
     settled_by=("drain",),
 )
 def talos_disks_have_room(context: Context) -> CheckResult:
-    """The disks for Talos hold the images, and the volumes that are copied from the machines of K3s. Longhorn needs the full size of its claims."""
+    """The Talos disks can hold the images, and the volumes that are copied from the K3s nodes. Longhorn needs the full size of its PVCs."""
     plan = context.plan
     if context.node is not None and context.node.new is not None:
-        return skip("a new machine takes nothing from K3s")
+        return skip("a new node takes nothing from K3s")
     images, disks = image_bytes(context.list("source", "Node"), context.list("source", "Pod")), disk_sizes(context, plan)
     longhorn = longhorn_room.read_storage(context, disks)
     elsewhere = longhorn.apart_from_talos
@@ -79,10 +79,10 @@ def talos_disks_have_room(context: Context) -> CheckResult:
     data = sum(quantity(volume.size) if size is None else size for volume, size in sizes.items())
     rooms = [room_on(size) for size in disks.values() if size] or [0]
     room = ", ".join(f"{max(room_on(size), 0) // GIB:.0f} GiB on {name}" for name, size in disks.items() if size)
-    found = f"the volumes take {math.ceil(data / GIB)} GiB and the images {math.ceil(images / GIB)} GiB. Talos has room for {room}"
+    found = f"the volumes take {math.ceil(data / GIB)} GiB and the images {math.ceil(images / GIB)} GiB. Talos has disk space for {room}"
     replicas = 0 if elsewhere else sum(claim.size for claim in chain(longhorn.existing, *longhorn.claims.values()))
     enough = disk_for(max(data, replicas) + images, with_longhorn=bool(replicas))
-    fix = f"a disk of {enough} GiB holds all: set `disk` of a VM, or `install-disk`, in phases/migration.yaml"
+    fix = f"a disk of {enough} GiB holds everything: set `disk` of a VM, or `install-disk`, in phases/migration.yaml"
     if any(node.board for node in plan.nodes.values()):
         fix += f". For a board, set `disk: {boards.disk_with_at_least(enough)}` or more, and get such a card"
     lacks = [*lacks_of_longhorn(context, longhorn, fix)] if disks else []
@@ -93,9 +93,9 @@ def talos_disks_have_room(context: Context) -> CheckResult:
             return unknown(f"it is not known which disk Talos gets on {', '.join(unread)}", Fix(to_copy=f"migrate preflight node {unread[0]}"))
         return warn(f"{found}, without the volumes that your patches configure", fix) if _has_further_volumes(plan) else block(found, fix)
     if data and data + images > min(rooms) and not lacks:
-        doubt = "Kubernetes places a volume without regard to room" if len(measured) == len(sizes) else "Volumes that were not measured count as full"
+        doubt = "Kubernetes places volumes regardless of disk space" if len(measured) == len(sizes) else "Unmeasured volumes count as full"
         small = [name for name, size in disks.items() if size and room_on(size) < data + images]
-        return warn(f"{found}. {doubt}", f"only if much data goes to {listed(small)}: {fix}" if small else fix)
+        return warn(f"{found}. {doubt}", f"only if a lot of data goes to {listed(small)}: {fix}" if small else fix)
     return worst_of(lacks, ok(found))
 
 
@@ -166,7 +166,7 @@ _SHOWN = 8
 
 @check(blocks=False, scenario="data-on-talos-disk", reads=("target",), sources="facts/kubernetes#data-on-a-nodes-disk", needs_target=False)
 def talos_disk_has_no_data(context: Context) -> CheckResult:
-    """No volume of the new cluster, and no folder that its Pods mount, is on the machine's disk. Only then does a rollback destroy that disk."""
+    """No volume of the new cluster, and no directory that its Pods mount, is on the node's disk. Only then does a rollback destroy that disk."""
     if context.node is None:
         return unknown("only a node has a machine", cluster="target")
     name = context.node.name
@@ -200,7 +200,7 @@ def lacks_of_longhorn(context: Context, storage: Storage, larger_disk: str) -> I
     possible = {claim: min(claim.replicas, len({place.node for place in replicas.free if claim.may_use(place)})) for claim in claims}
     if degraded := [claim.name for claim, count in possible.items() if len(replicas.placed[claim]) < count]:
         fix = "use a larger disk for Longhorn" if storage.apart_from_talos else larger_disk
-        yield warn(f"Longhorn has no room for all replicas of {listed(degraded)}", fix)
+        yield warn(f"Longhorn does not have enough disk space for all replicas of {listed(degraded)}", fix)
     yield from _full_disks(storage, replicas)
 
 
@@ -218,5 +218,5 @@ def _full_disks(storage: Storage, replicas: Replicas) -> Iterator[CheckResult]:
     for place, old in storage.kept.items():
         copies = sum(claim.used * places.count(place) for claim, places in replicas.placed.items())
         if old.used + copies > old.size * (1 - share(storage.settings, KEPT_FREE)):
-            what = f"the files of K3s take {old.used // GIB} GiB in {old.path} of {place.node}, which leaves too little for the copies"
-            yield warn(what, f"once Longhorn runs on that machine with Talos, delete the old replicas: {_GUIDE}#the-replicas-of-k3s")
+            what = f"the K3s files take {old.used // GIB} GiB in {old.path} of {place.node}, which leaves too little space for the copies"
+            yield warn(what, f"once Longhorn runs on that node with Talos, delete the old replicas: {_GUIDE}#the-replicas-of-k3s")

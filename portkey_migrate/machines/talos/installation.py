@@ -69,7 +69,7 @@ def of_each_machine(judge: Callable[[Context, Node, str, Hardware], Iterator[Che
         results: list[CheckResult] = []
         for node, address, hardware in _machines(context):
             results += [unknown(hardware.unread, Fix(to_copy="migrate doctor"))] if hardware.unread else judge(context, node, address, hardware)
-        return worst_of(results, skip("no machine of K3s was read"))
+        return worst_of(results, skip("no K3s node was read"))
 
     return check_all
 
@@ -102,7 +102,7 @@ def addresses_of_k3s(context: Context) -> set[str]:
 )
 @of_each_machine
 def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """The disk that Talos will erase is known, and can be told from the other disks of the machine. It names the image for the stick or card."""
+    """The disk that Talos will erase is known, and can be told apart from the machine's other disks. It names the image for the stick or card."""
     if node.vm:
         yield ok(f"{node.name} gets a new disk")
         return
@@ -141,7 +141,7 @@ def _iso_of(context: Context, node: Node) -> str:
 )
 @of_each_machine
 def network_fits_talos(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """Talos can get the network and the time servers that the machine has, the plan's addresses fit it, and no DHCP server stops."""
+    """Talos can get the network and the time servers that the machine has, the plan's IP addresses fit it, and no DHCP server stops."""
     yield from _time_servers(context, node, hardware)
     yield from _wifi(context.plan, node, address, hardware)
     yield from _mac(context.plan, node, address, hardware)
@@ -162,11 +162,11 @@ def _wifi(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[
     wired = Hardware(links=tuple(link for link in hardware.links if link.kind != WIFI))
     for card in (link for link in hardware.links if link.kind == WIFI):
         if card == hardware.link_with(address):
-            fix = f"connect {node.name} by cable, move {address} to that card, restart K3s, and correct `mac` in phases/migration.yaml"
-            yield block(f"{node.name} has its address on the Wi-Fi card {card.name}, and Talos has no Wi-Fi", fix)
+            fix = f"connect {node.name} by cable, move {address} to that interface, restart K3s, and correct `mac` in phases/migration.yaml"
+            yield block(f"{node.name} has its IP address on the Wi-Fi interface {card.name}, and Talos has no Wi-Fi", fix)
         elif lost := [own for own in card.addresses if not network.with_prefix(wired, own.partition("/")[0])]:
-            why = f"only the Wi-Fi card {card.name} connects {node.name} to the network of {', '.join(lost)}, and Talos has no Wi-Fi"
-            fix = "connect that network by cable, or disconnect the card if no app needs it"
+            why = f"only the Wi-Fi interface {card.name} connects {node.name} to the network of {', '.join(lost)}, and Talos has no Wi-Fi"
+            fix = "connect that network by cable, or disconnect the interface if no app needs it"
             yield judged(plan, [Finding(f"node/{node.name}", "wifi", card.name)], block(why, fix))
 
 
@@ -179,7 +179,7 @@ def _mac(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[C
         yield warn(f"{node.name} has the MAC address {card.mac} on K3s, and the plan expects {node.mac} under Talos")
     else:
         fix = Fix("set in phases/migration.yaml", f"mac: {card.mac}")
-        yield block(f"the card of {node.name} with the address {address} is {card.mac}, not {node.mac}", fix)
+        yield block(f"the network interface of {node.name} with the IP address {address} is {card.mac}, not {node.mac}", fix)
 
 
 def _cards(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
@@ -188,13 +188,13 @@ def _cards(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
         return
     cards = network.cards(hardware, address, plan)
     if network.is_patched(node, plan) and len(cards) > 1:
-        yield warn(f"your patches configure links, so the other cards of {node.name} get only what they say")
+        yield warn(f"your patches configure links, so the other network interfaces of {node.name} get only what the patches set")
     if not node.machine.gateway and not any(route.destination == "default" for link in hardware.links for route in link.routes):
         fix = Fix("add to phases/migration.yaml", "machines: {gateway: ADDRESS}")
         yield block(f"{node.name} has no default route, and the plan has no gateway", fix)
     if not node.vm and not card.leased:
         fix = Fix(f"reserve {address} for {node.mac or card.mac} in your DHCP server")
-        yield warn(f"K3s has a fixed address, but the {'new card' if node.board else 'Talos ISO'} asks DHCP for one", fix, **{ON_MACHINE: node.name})
+        yield warn(f"K3s has a static IP, but the {'new card' if node.board else 'Talos ISO'} asks DHCP for one", fix, **{ON_MACHINE: node.name})
     yield ok(f"{node.name} keeps {', '.join([network.with_prefix(hardware, address), *(own for other in cards for own in other['addresses'])])}")
 
 
@@ -205,7 +205,7 @@ def _time_servers(context: Context, node: Node, hardware: Hardware) -> Iterator[
     if node.config:
         yield from [warn(f"{node.config} lacks the time servers of {node.name}: {servers}", "add a TimeSyncConfig to it")] if servers else ()
     elif servers and addresses_of_k3s(context).issuperset(hardware.time_servers):
-        yield block(f"{node.name} gets the time only from {servers}, which ends with K3s", NAME_A_TIME_SERVER)
+        yield block(f"{node.name} gets the time only from {servers}, which stops when K3s is decommissioned", NAME_A_TIME_SERVER)
     elif servers:
         yield ok(f"{node.name} keeps the time servers {servers}")
 
@@ -218,7 +218,7 @@ def _name_server(context: Context, node: Node, address: str) -> Iterator[CheckRe
         ends_k3s = context.machine is not None and context.machine.is_last_server and not context.comes_later
         is_stopped = context.plan.moves_at_once or server == address or ends_k3s
         yield (block if is_stopped else warn)(
-            f"the name server {server} is on K3s, and Talos cannot download its images while that is stopped",
+            f"the DNS server {server} is on K3s, and Talos cannot download its images while K3s is stopped",
             Fix("set another one in phases/migration.yaml", "machines: {nameserver: ADDRESS}"),
         )
 
@@ -230,7 +230,7 @@ def _name_server(context: Context, node: Node, address: str) -> Iterator[CheckRe
     settled_by=("node", "time"),
 )
 def talos_secrets_fit(context: Context) -> CheckResult:
-    """The secrets that `migrate` has are those of your own machine configurations, and of a Talos cluster that exists already."""
+    """The secrets that `migrate` has are those of your own machine configurations, and of a Talos cluster that already exists."""
     secrets = talos_of(context).secrets()
     own = {node.config: Path(context.plan.home) / node.config for node in context.plan.nodes.values() if node.config}
     authorities = {
@@ -244,20 +244,20 @@ def talos_secrets_fit(context: Context) -> CheckResult:
     ]
     if not secrets["exists"]:
         if own or context.has_target:
-            owner = f"your own machine configuration {next(iter(own))}" if own else "the Talos cluster that exists already"
-            return block(f"`migrate` lacks the secrets of {owner}, and could not reach a machine after its installation", fix, cluster="talos")
-        return ok("the secrets are made before the first machine is installed", cluster="talos")
+            owner = f"your own machine configuration {next(iter(own))}" if own else "the Talos cluster that already exists"
+            return block(f"`migrate` lacks the secrets of {owner}, and could not reach a node after its installation", fix, cluster="talos")
+        return ok("the secrets are generated before the first node is installed", cluster="talos")
     if other := [name for name, authority in authorities.items() if authority != talos_of(context).authority()]:
-        return block(f"{', '.join(other)} was made from other secrets than {secrets['file']}", fix, cluster="talos")
+        return block(f"{', '.join(other)} was generated from different secrets than {secrets['file']}", fix, cluster="talos")
     for name, address in control_plane_addresses(context).items() if context.has_target else ():
         if talos_of(context).machine(address).get("foreign"):
-            return block(f"{name} of the Talos cluster has other secrets than {secrets['file']}", fix, cluster="talos")
+            return block(f"{name} of the Talos cluster has different secrets than {secrets['file']}", fix, cluster="talos")
     return ok(f"nothing contradicts {secrets['file']}", cluster="talos")
 
 
 @check(real_case="../machines/talos/test_time.py::test_machine_without_the_time", reads=("talos",), timeout=120.0, sources="facts/talos#the-time")
 def talos_gets_the_time(context: Context) -> CheckResult:
-    """The machine in maintenance has the time, or its configuration has other time servers: yours, or those that answered the old system."""
+    """The machine in maintenance mode can get the time, or its configuration has other time servers: yours, or those that answered the old system."""
     node, plan = context.node, context.plan
     if node is None:
         return unknown("only a node has a machine", cluster="talos")
@@ -278,7 +278,7 @@ _PLATFORM = re.compile(r"/([a-z]+)-installer\b")  # in the name of an image of f
 
 @check(scenario="installer-of-another-platform", reads=("talos",), sources="facts/talos#platforms")
 def installer_fits_the_machine(context: Context) -> CheckResult:
-    """The installer of the plan is for the same platform as the image that the machine was started from. A board runs its version and schematic."""
+    """The installer of the plan is for the same platform as the image that the machine was booted from. A board runs its version and schematic."""
     if context.node is None:
         return unknown("only a node has a machine", cluster="talos")
     if context.node.board:
@@ -294,13 +294,13 @@ def installer_fits_the_machine(context: Context) -> CheckResult:
     values = {"value": found, "threshold": wanted[1], "cluster": "talos"}
     if found and found != wanted[1]:
         fix = Fix(to_copy=f"machines: {{installer: {installer.replace(f'{wanted[1]}-installer', f'{found}-installer')}}} # in phases/migration.yaml")
-        return block(f"{name} was started from an image for the platform {found}, and the installer of the plan is for {wanted[1]}", fix, **values)
+        return block(f"{name} was booted from an image for the platform {found}, and the installer of the plan is for {wanted[1]}", fix, **values)
     return ok(f"both are for the platform {wanted[1]}", **values)
 
 
 @check(scenario="installer-missing", reads=(REGISTRY,), sources="facts/talos#the-installer-image", warns_ahead=False)
 def installer_image_exists(context: Context) -> CheckResult:
-    """The registry has the installer image of the node (for a task: of all). It only warns if this computer cannot find that out."""
+    """The registry has the node's installer image (for a task: every node's). It only warns if this computer cannot find that out."""
     plan = context.plan
     nodes = [context.node] if context.node is not None else plan.nodes.values()
     results = [_look_for(installer, context) for installer in sorted({installer_of(node, plan) for node in nodes}) if installer.image]
@@ -311,7 +311,7 @@ def _look_for(installer: Installer, context: Context) -> CheckResult:
     image, fix = parse(installer.image), "correct `installer` in phases/migration.yaml, or `machine.install.image` in your own files"
     values = {"value": installer.image, "cluster": REGISTRY}
     if image is None:
-        return block(f"{installer.image} is no name of an image", fix, **values)
+        return block(f"{installer.image} is not an image name", fix, **values)
     try:
         exists = registry_of(context).has(image)
     except Unreachable as error:
@@ -319,7 +319,7 @@ def _look_for(installer: Installer, context: Context) -> CheckResult:
     if exists:
         return ok(f"{image.host} has the installer", **values)
     missing = f"{image.host} does not have the installer {installer.image}"
-    remedy = Fix("upload its schematic from the folder of the plan", upload) if (upload := upload_of(context.plan, installer.image)) else fix
+    remedy = Fix("upload its schematic from the plan directory", upload) if (upload := upload_of(context.plan, installer.image)) else fix
     if installer.has_own_access:
         return warn(f"{missing}, unless the machine finds it with its own mirror or credentials", remedy, **values)
     return block(missing, remedy, **values)
@@ -350,8 +350,8 @@ def talos_gets_the_registries(context: Context, node: Node, address: str, _hardw
                 yield block(f"{node.name} needs a {kind} named {name}", fix)
         for name in asked:
             if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context)):
-                yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while that is stopped")
-    yield ok(f"Talos lacks nothing of {file}")
+                yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while K3s is stopped")
+    yield ok(f"Talos lacks nothing from {file}")
 
 
 def installer_hosts(node: Node, plan: Plan) -> list[str]:

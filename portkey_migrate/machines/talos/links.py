@@ -20,8 +20,8 @@ from portkey_migrate.systems.k3s.hardware import TUNNELS, WIFI
 from portkey_migrate.systems.talos import network, vlans
 from portkey_migrate.systems.talos.documents import documents_of
 
-_OWN_PATCH = "configure each in a file that the node's `patches` lists"
-_OR_REMOVE = "or remove its addresses from the machine"
+_OWN_PATCH = "configure each one in a file that the node's `patches` lists"
+_OR_REMOVE = "or remove its IP addresses from the machine"
 VLAN_LINES = file_lines(
     "apiVersion: v1alpha1", "kind: VLANConfig", "name: NAME", "vlanID: TAG", "parent: net0", "addresses: [{address: ADDRESS/PREFIX}]"
 )
@@ -34,9 +34,9 @@ def lost_links(context: Context, node: Node, address: str, hardware: Hardware) -
     """A Wi-Fi card has its own rules."""
     main = hardware.link_with(address)
     if main is None:
-        yield block(f"no link of {node.name} has its address {address}", Fix(to_copy="ip address show"))
+        yield block(f"no link of {node.name} has its IP address {address}", Fix(to_copy="ip address show"))
     elif main.kind != WIFI and network.main_card(hardware, address) is None:
-        why = f"the node's address is on {named([main])}, and `migrate` can put it only on a card"
+        why = f"the node's IP address is on {named([main])}, and `migrate` can put it only on a physical network interface"
         yield block(why, FileEdit("give each such node a configuration of your own in phases/migration.yaml", "config: FILE"), **_on(node))
         return  # that configuration has the other links too
     patched = vlans.in_patches(hardware, address, node, context.plan)

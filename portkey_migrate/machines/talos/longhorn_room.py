@@ -43,8 +43,8 @@ class Lack(NamedTuple):
 
 
 NO_DISK = Lack(
-    "Longhorn has no disk on the machines that Talos has at this point",
-    ["convert a machine with such a disk first", "give it one (docs/guides/longhorn.md#disks)"],
+    "Longhorn has no disk on the nodes that Talos has at this point",
+    ["convert a node with such a disk first", "give it one (docs/guides/longhorn.md#disks)"],
 )
 
 
@@ -76,7 +76,7 @@ class Storage:
             if not replicas.placed[claim]:
                 return self._lack_of_room(replicas, claim)
             if self.settings[names.DEGRADED] == "false" and len(replicas.placed[claim]) < claim.replicas:
-                what = f"Longhorn has no room for all {claim.replicas} replicas of {claim.name}, and {names.DEGRADED} is false"
+                what = f"Longhorn does not have enough disk space for all {claim.replicas} replicas of {claim.name}, and {names.DEGRADED} is false"
                 return Lack(what, [_override(names.DEGRADED, "true")])
         return None
 

@@ -35,7 +35,7 @@ _Nodes = Mapping[str, Mapping[str, Any]]
     settled_by=("node",),
 )
 def talos_gets_the_options(context: Context) -> CheckResult:
-    """The patches give each machine the flags that K3s passes to Kubernetes, and no taint of a control plane ends unnoticed."""
+    """The patches give each node the flags that K3s passes to Kubernetes, and no control plane taint is lost unnoticed."""
     on_k3s = {node["metadata"]["name"]: node for node in context.list("source", "Node")}
     ahead = [node for node in context.plan.nodes.values() if not context.migration.reached(f"node/{node.name}", "installed")]
     return worst_of([*_lost_flags(context, ahead, on_k3s), *_lost_taints(context, ahead, on_k3s)], ok("Talos gets the options of K3s"))
@@ -65,7 +65,7 @@ def _lost_flags(context: Context, machines: Sequence[Node], on_k3s: _Nodes) -> I
 
 def _patch_for(lost: Sequence[Flag]) -> Iterator[Fix]:
     for document in flags.outline(lost):
-        yield FileEdit("put those that you need, with their values of K3s, into a file of `target.machines.patches` in phases/migration.yaml:")
+        yield FileEdit("put those that you need, with their values from K3s, into a file of `target.machines.patches` in phases/migration.yaml:")
         yield from patch_lines(document)
     yield Fix("A flag that names a file needs that file too: docs/reference/machines.md#flags-of-k3s")
 
@@ -74,7 +74,7 @@ def _lost_taints(context: Context, machines: Sequence[Node], on_k3s: _Nodes) -> 
     """The first apps need the first control plane, so its taint cannot be carried. The owner's own configuration decides that itself."""
     taints = {machine.name: own_taints(on_k3s.get(machine.name, {})) for machine in machines if not machine.config}
     if names := [name for name, found in taints.items() if len(kept_taints(found)) < len(found)]:
-        yield _report(context, _TAINT, f"apps can run on {listed(names)}, because Talos does not get the taint of a control plane")
+        yield _report(context, _TAINT, f"apps can run on {listed(names)}, because Talos does not get the control plane taint")
 
 
 def _report(context: Context, option: str, what: str, fix: Fixes = "") -> CheckResult:

@@ -36,7 +36,7 @@ class Machine:
             files[f"disks/{self.setup.name}.yaml"] = _text("Talos mounts these disks with data, and never formats them.", volumes)
         if self.k3s_address:
             patch = documents(network.virtual_address_patch(self.k3s_address, MAIN_LINK))
-            files["k3s-address.yaml"] = _text("The control planes also answer at the address that the API of K3s had.", patch)
+            files["k3s-address.yaml"] = _text("The control planes also answer at the VIP that the K3s API had.", patch)
         return files
 
 
@@ -84,7 +84,7 @@ def patch_files(machines: Sequence[Machine], new: Mapping[str, Machine]) -> dict
     setups |= {f"new-{role}.yaml": machine.setup for role, machine in new.items()}
     of_all = _common([[*setup.cluster_parts()] for setup in setups.values()])
     of_role = {role: _common([[*setup.role_parts()] for setup in setups.values() if setup.role == role]) for role in _ROLES}
-    files = {"all.yaml": _text("Each machine gets this patch.", of_all)}
+    files = {"all.yaml": _text("Each node gets this patch.", of_all)}
     files |= {f"{role}.yaml": _text(f"Each {noun} gets this patch.", of_role[role]) for role, noun in _ROLES.items()}
     for path, setup in setups.items():
         unshared = [part for part in (*setup.cluster_parts(), *setup.role_parts()) if part not in (*of_all, *of_role[setup.role])]

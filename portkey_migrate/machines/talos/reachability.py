@@ -36,9 +36,9 @@ _SERVICE_NAME = re.compile(r"\.svc(\.|$)")
 )
 @of_each_machine
 def machine_reaches_what_talos_needs(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """Asked from the machine, the gateway and a time server answer, and the name server knows the installer's registry and each file server."""
+    """From the node, the gateway and a time server answer, and the DNS server resolves the installer's registry and each file server."""
     machine = _Machine(context, node, address, hardware)
-    for what, probe in (("gateway", machine.try_gateway), ("name server", machine.try_names), ("time server", machine.try_time)):
+    for what, probe in (("gateway", machine.try_gateway), ("DNS server", machine.try_names), ("time server", machine.try_time)):
         try:
             results = [*probe()]
         except probes.CannotTry as reason:
@@ -57,7 +57,7 @@ class _Machine:
         self._read = partial(hosts_of(context).output, f"{node.name}@{address}")
         self._documents = documents_of(node, context.plan)
         self._resolver = resolver_of(node, self._documents, hardware)
-        self._name_server = f"the name server {' or '.join(self._resolver.servers)}"
+        self._name_server = f"the DNS server {' or '.join(self._resolver.servers)}"
         self._answering_servers: Sequence[str] = ()
 
     def try_gateway(self) -> Iterator[CheckResult]:
@@ -70,13 +70,13 @@ class _Machine:
         if not probes.is_neighbour(self._read, gateway):
             yield block(f"the gateway {gateway} does not answer", fix)
         elif used and gateway != used:
-            yield warn(f"K3s uses the gateway {used}. The plan's {gateway} answers, but it was not tried as a router", fix)
+            yield warn(f"K3s uses the gateway {used}. The plan's gateway {gateway} answers, but it was not tried as a router", fix)
         else:
             yield ok(f"the gateway {gateway} answers")
 
     def try_names(self) -> Iterator[CheckResult]:
         if not self._resolver.servers:
-            yield ok("the name server was not tried, because the plan names none with plain DNS")
+            yield ok("the DNS server was not tried, because the plan names none with plain DNS")
             return
         servers = [server for server in self._resolver.servers if not _ends_with_old_system(self._context, server)]
         if not servers:
@@ -100,7 +100,7 @@ class _Machine:
         answers = self._resolve(hosts)
         if answers and not any(answer.addresses for answer in answers.values()):
             asked = " or ".join(f"{host} ({answer.code or 'no answer'})" for host, answer in answers.items())
-            yield block(f"{self._name_server} has no address for {asked}, from which Talos gets its installer", self._another_name_server())
+            yield block(f"{self._name_server} has no IP address for {asked}, from which Talos gets its installer", self._another_name_server())
 
     def _try_shares(self) -> Iterator[CheckResult]:
         hosts = [host for host in _hosts_of_shares(self._context) if not self._resolver.fixed_address(host)]
@@ -118,13 +118,13 @@ class _Machine:
             if on_talos and (not today or host not in differing):
                 yield ok(f"the file server {host} is found")
             elif not today:
-                yield warn(f"neither the machine nor {self._name_server} knows the file server {host}", fix)
+                yield warn(f"neither the node nor {self._name_server} knows the file server {host}", fix)
             elif not on_talos:
                 why = f"the file server {host} is {today[0]} today, but {self._name_server} does not know it, so Talos could not mount its shares"
                 yield block(why, fix)
             else:  # a file server can have two cards
                 leaves_home = ip_address(on_talos[0]).is_global and not ip_address(today[0]).is_global
-                why = f"the file server {host} is {today[0]} today, but {self._name_server} would lead Talos to {on_talos[0]}"
+                why = f"the file server {host} is {today[0]} today, but {self._name_server} would point Talos to {on_talos[0]}"
                 yield (block if leaves_home else warn)(why, fix)
 
     def _try_search_domains(self) -> Iterator[CheckResult]:
@@ -133,7 +133,7 @@ class _Machine:
         caught = [name for name, answer in self._resolve([*domains]).items() if answer.addresses]
         for name, today in probes.look_up(self._read, caught).items():
             if not today:
-                why = f"{self._name_server} has an address for any name in the search domain {domains[name]}, which would mislead Pods"
+                why = f"{self._name_server} returns an IP address for any name in the search domain {domains[name]}, which would mislead Pods"
                 others = ", ".join(domain for other, domain in domains.items() if other not in caught)
                 yield block(why, self._document("kind: ResolverConfig", f"searchDomains: {{domains: [{others}]}}"))
 
@@ -153,8 +153,8 @@ class _Machine:
         why = f"Talos would get no time from {', '.join(servers)} (UDP port 123), and would not start Kubernetes"
         fix = [Fix("correct the time servers in your files for Talos")] if is_chosen else NAME_A_TIME_SERVER
         if self._answering_servers and not found:
-            why = f"{self._name_server} has no address for {', '.join(servers)}, from which Talos gets the time"
-            fix = [self._another_name_server(), Fix("or, if the name server is right:"), *fix]
+            why = f"{self._name_server} has no IP address for {', '.join(servers)}, from which Talos gets the time"
+            fix = [self._another_name_server(), Fix("or, if the DNS server is right:"), *fix]
         # The ISO can learn of another server by DHCP, and `talos-gets-the-time` finds that out before the disk is erased.
         yield block(why, fix) if is_chosen else report(self._context, "time-server", servers, why, fix, subject=f"node/{self._node.name}")
 
@@ -165,7 +165,7 @@ class _Machine:
         today = probes.look_up(self._read, hosts)
         found = [[fixed] if (fixed := self._resolver.fixed_address(host)) else today[host] for host in hosts]
         if not any(found):
-            raise probes.CannotTry("its address is not known")
+            raise probes.CannotTry("its IP address is not known")
         return found
 
     def _resolve(self, hosts: Sequence[str]) -> Mapping[str, probes.Answer]:

@@ -66,7 +66,7 @@ def _with_planned_disk(context: Context, node: Node, old: Hardware) -> Hardware:
         return _erasing(hardware, install_disk.chosen(hardware, node, own))
     except Blocked as error:
         begun = Fix(f"or name {old.erased_disks[0].lasting_name} again, which the conversion has recorded")
-        unseen = [] if now else [Fix(f"if you have added a disk, start {node.name} from the Talos ISO, so that `migrate` can see it")]
+        unseen = [] if now else [Fix(f"if you have added a disk, boot {node.name} from the Talos ISO, so that `migrate` can see it")]
         raise refusal(error.what, [*block(error.what, error.advice).fixes, begun, *unseen]) from None
 
 
@@ -108,7 +108,7 @@ def _has_begun_with(node: Node, recorded: str) -> Blocked:
         Fix(f"give {node.name} {recorded} again in phases/migration.yaml"),
         Fix(f"then go on, or run `migrate rollback {back}` and change the plan afterwards"),
     ]
-    return refusal(f"the conversion of {node.name} has begun with {recorded}, and the plan has changed that", fix)
+    return refusal(f"the conversion of {node.name} began with {recorded}, and the plan has changed since", fix)
 
 
 def refusal(what: str, fix: Fixes) -> Blocked:

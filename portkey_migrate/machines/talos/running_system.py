@@ -23,16 +23,16 @@ _INTERVAL = 20.0
 #: Seconds of silence that a restart does not explain.
 _RESTART = 180.0
 _CORRECT_THE_PLAN = "check `nameserver`, `gateway`, `installer` and the patches in phases/migration.yaml"
-_BY_THE_SCREEN = "If it is off, switch it on. If the ISO has halted, remove the stick and restart it. If it finds no system, start the ISO again"
+_BY_THE_SCREEN = "If it is off, switch it on. If the ISO has halted, remove the stick and restart it. If it finds no system, boot the ISO again"
 
 
 class Running(Enum):
     """Each value follows the name of the machine in a sentence."""
 
     TALOS = "runs Talos with its configuration"
-    MAINTENANCE = "is in maintenance again, so its installation has failed"
-    OLD_SYSTEM = "has started its old system again, so its installation has failed"
-    OLD_SYSTEM_BESIDE_TALOS = "has started its old system, although Talos is on another disk"
+    MAINTENANCE = "is in maintenance mode again, so its installation has failed"
+    OLD_SYSTEM = "has booted its old system again, so its installation has failed"
+    OLD_SYSTEM_BESIDE_TALOS = "has booted its old system, although Talos is on another disk"
     UNKNOWN = "does not answer"
 
 
@@ -67,10 +67,10 @@ def remedy(node: Node, running: Running) -> list[str]:
         case Running.OLD_SYSTEM_BESIDE_TALOS:
             return [
                 f"put the disk with Talos first in the boot order of {node.name}, and restart it",
-                "if Talos does not start from that disk, erase it with `wipefs --all`. The next `migrate advance` then installs it again",
+                "if Talos does not boot from that disk, erase it with `wipefs --all`. The next `migrate advance` then installs it again",
             ]
         case Running.UNKNOWN if node.board:
-            return [f"look at the power and the cable of {node.name}. If it stays silent, write its new card again and start it from that"]
+            return [f"check the power and the cable of {node.name}. If it still does not answer, rewrite its new card and boot from it"]
         case Running.UNKNOWN:
             return [f"look at the screen of {node.name}. {_BY_THE_SCREEN}"]
 

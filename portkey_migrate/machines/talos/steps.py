@@ -133,7 +133,7 @@ class ApplyConfig(TalosStep):
             return {}
         prefixed = prefixed_address(context, node) or talos_of(context).prefixed_address(address)
         if not prefixed:
-            raise Blocked(f"{self.node} does not report the address {address}", hint=f"talosctl get addresses --insecure --nodes {address}")
+            raise Blocked(f"{self.node} does not report the IP address {address}", hint=f"talosctl get addresses --insecure --nodes {address}")
         try:
             _, disk = disks_to_erase(context, node)
         except Blocked:  # the required checks say why, and Talos accepts no configuration without a disk
@@ -155,7 +155,7 @@ class ApplyConfig(TalosStep):
         if machine["configured"]:
             return ok(f"{self.node} has its configuration", stage=machine["stage"])
         if self._has_fallen_silent(change.ref.namespace, context):
-            return ok(f"{self.node} has left maintenance, and answers after the bootstrap", stage="absent")
+            return ok(f"{self.node} has left maintenance mode, and answers after the bootstrap", stage="absent")
         return not_yet(f"{self.node} {state_of(machine)}", watch=MACHINES, waits_for="Talos to be installed")
 
 
@@ -165,7 +165,7 @@ def _refusal_of_used_card(context: Context, node: Node) -> Blocked:
     fix = [
         *([leave] if node.becomes == CONTROL_PLANE and context.has_target else []),
         *boards.how_to_write(node, boards.image_of(node, context.plan)),
-        Fix(f"start {node.name} from it"),
+        Fix(f"boot {node.name} from it"),
     ]
     result = block(f"the card of {node.name} was used before, so it has an outdated configuration and outdated data", fix, **{OWNER_CAN_MEND: True})
     return Blocked(result.message, why=result.fix, result=result)
@@ -312,7 +312,7 @@ class TalosEtcdSnapshot(TalosStep):
 
     def ref(self, context: Context) -> Ref:
         if not context.plan.etcd_snapshots:
-            raise Blocked("the plan names no folder for snapshots of etcd", fix=Fix(to_copy="etcd-snapshots: ~/etcd-snapshots"), hint="migrate lint")
+            raise Blocked("the plan names no directory for etcd snapshots", fix=Fix(to_copy="etcd-snapshots: ~/etcd-snapshots"), hint="migrate lint")
         return Ref("talos", "EtcdSnapshot", first_control_plane(context).namespace, f"talos-{context.key}.db")
 
 

@@ -94,7 +94,7 @@ def _of_k3s(context: Context, traefik: Traefik) -> Content:
     if "source" not in context.sides:
         saved = cast("ExportedKube", context.system("source")).certificates() if context.plan.moves_at_once else {}
         if str(traefik.workload) not in saved:
-            raise Unreachable(f"K3s has ended, and no export has the certificates of {traefik.name}")
+            raise Unreachable(f"K3s is decommissioned, and no export has the certificates of {traefik.name}")
         return dict(saved[str(traefik.workload)])
     found: Content = {}
     for file in dict.fromkeys(traefik.files.values()):

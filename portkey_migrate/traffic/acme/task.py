@@ -35,7 +35,7 @@ _HOST = "Host"
 _PAUSE = 2.0  # seconds between two looks
 _TO_REACH_IT = 45.0  # seconds in which a load balancer follows a Pod that has become ready
 _NO_TASK = "no task copies the certificates of Traefik"
-_GIVE_UP = FileEdit(f"or remove the task {COPY_TRAEFIK_CERTIFICATES} from the plan. Talos can then order certificates only for names that lead to it")
+_GIVE_UP = FileEdit(f"or remove the task {COPY_TRAEFIK_CERTIFICATES} from the plan. Then Talos can order certificates only for names pointing to it")
 
 
 class CopyCertificates(Step):
@@ -70,10 +70,10 @@ class CopyCertificates(Step):
             return self._waiting(error.what, context)
         seen = presented(context, traefik, update.expected)
         if update.missing or seen.wrong:
-            return self._waiting(f"{traefik.name} does not serve the certificate of K3s for {_names(update.missing or seen.wrong)}", context)
+            return self._waiting(f"{traefik.name} does not serve the certificate from K3s for {_names(update.missing or seen.wrong)}", context)
         if not seen.unseen:
-            return ok(f"{traefik.name} serves {count(len(update.expected), 'certificate')} of K3s")
-        why = f"this computer gets no TLS handshake at {listed(seen.places)}" if seen.places else "no Service offers its HTTPS port at an address"
+            return ok(f"{traefik.name} serves {count(len(update.expected), 'certificate')} from K3s")
+        why = f"this computer gets no TLS handshake at {listed(seen.places)}" if seen.places else "no Service offers its HTTPS port at an IP address"
         if seen.places and context.seconds_since(unanswered) < _TO_REACH_IT:
             return self._waiting(why, context)
         what = f"{traefik.name} has the certificate for {_names(seen.unseen)} in its file, but was not seen to serve it: {why}"
@@ -114,7 +114,7 @@ def traefik_certificates_can_move(context: Context) -> CheckResult:
         on_talos = traefiks_of(context, "target")
         if lost := [repr(offer) for offer in offers if counterpart(offer.traefik, offer.resolver.lower(), on_talos) is None]:
             fix = "install Traefik on Talos with the `certificatesResolvers` of K3s. If Talos has several, they need the names that they have on K3s"
-            return block(f"no Traefik of Talos continues the {listed(lost)}", [fix, _GIVE_UP], cluster="both")
+            return block(f"no Traefik on Talos takes over the {listed(lost)}", [fix, _GIVE_UP], cluster="both")
     return ok(f"{count(len(offers), 'resolver has', 'resolvers have')} certificates on K3s", cluster="source")
 
 
@@ -134,7 +134,7 @@ def traefik_certificates_are_current(context: Context) -> CheckResult:
         return unknown(error.what, repeat, cluster="both")
     if outdated:
         return block(f"Traefik on Talos lacks the certificate that K3s has for {_names(outdated)}", repeat, cluster="both")
-    return ok("Traefik on Talos has the certificates of K3s", cluster="both")
+    return ok("Traefik on Talos has the certificates from K3s", cluster="both")
 
 
 # ---- the task ----
@@ -162,7 +162,7 @@ def _copy(task: Task, inventory: CopiedObjects | None) -> Recipe:
     objects = inventory.objects if inventory is not None else ("Deployment/traefik/traefik",)  # to read the recipe without asking a cluster
     keys = [ObjectKey.parse(name) for name in objects]
     hosts = [key.name for key in keys if key.kind == _HOST]
-    question = f"Traefik on Talos restarts to read the certificates of K3s, which interrupts {listed(hosts)} for some seconds. Continue?"
+    question = f"Traefik on Talos restarts to read the certificates from K3s, which interrupts {listed(hosts)} for a few seconds. Continue?"
     steps = [CopyCertificates(*key) for key in keys if key.kind != _HOST]
     return {"done": [Check("traefik-certificates-can-move"), *([Confirm(question)] if hosts else []), *steps]}
 

@@ -33,29 +33,29 @@ _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its
 
 @check(blocks=False, scenario="service-with-address", sources="facts/kubernetes#connections-between-clusters")
 def clients_know_the_address(context: Context) -> CheckResult:
-    """No client reaches the app at an address that ends with K3s: that of a node, or one that cannot move with the app."""
+    """No client reaches the app at an IP address that is lost when K3s is decommissioned: a node's, or one that cannot move with the app."""
     inventory, staying = inventory_of(context), []
     for name, [*ports] in groupby((port for port in inventory.open_ports if not port.moves), _name):
         if ports[0].addresses:
             new = published_addresses(context.get(ports[0].service_ref("target")).object)
             controller = private_class(context.get(ports[0].service_ref("source")).object)
-            missing = f"no address from {controller} yet" if controller else "no address yet"
+            missing = f"no IP address from {controller} yet" if controller else "no IP address yet"
             staying.append(f"{name} has {listed(ports[0].addresses)} on K3s, and {listed(new) if new else missing} on Talos")
         elif numbers := [str(port.node_port) for port in ports if port.node_port]:
-            staying.append(f"{name} has node port {listed(list(dict.fromkeys(numbers)))} on all nodes, also on those of K3s")
+            staying.append(f"{name} has node port {listed(list(dict.fromkeys(numbers)))} on all nodes, including the K3s nodes")
     if external := _external_ips(context):
-        staying.append(f"the external IP {listed(external)} ends with K3s")
+        staying.append(f"the external IP {listed(external)} is lost when K3s is decommissioned")
     values = {"value": len(staying), "threshold": 0, "cluster": "both"}
     if not staying:
-        return ok("no address of the app ends with K3s", **values)
+        return ok("no IP address of the app is lost when K3s is decommissioned", **values)
     carried = sorted({port.protocol for port in inventory.open_ports if not port.moves and (port.protocol == TCP or port.is_forwarded)})
-    until = f". K3s leads {' and '.join(carried)} clients to Talos until it ends or you run `migrate finish`" if carried else ""
-    return warn("; ".join(staying) + until, "before K3s ends, give the clients and your port forwarding an address of Talos", **values)
+    until = f". K3s forwards {' and '.join(carried)} clients to Talos until it is decommissioned or you run `migrate finish`" if carried else ""
+    return warn("; ".join(staying) + until, "before decommissioning K3s, point the clients and your port forwarding to a Talos IP address", **values)
 
 
 @check(real_case=_REAL_CASE, sources="facts/kubernetes#connections-between-clusters")
 def node_ports_are_free(context: Context) -> CheckResult:
-    """No other Service of Talos has a node port of the app, and an installed app has the same ones there. For a load balancer it only warns.
+    """No other Service on Talos has a node port of the app, and an installed app has the same ones there. For a load balancer it only warns.
 
     Clients rarely use the node port of a load balancer.
     """
@@ -86,13 +86,13 @@ def _other_node_ports(ports: Iterable[OpenPort], context: Context) -> Iterator[C
 
 @check(real_case=_REAL_CASE, sources=ONE_ADDRESS)
 def addresses_can_move(context: Context) -> CheckResult:
-    """Talos can announce each address that moves with the app, and no other Service can get it. It announces no external IP or private Service."""
+    """Talos can announce each IP address that moves with the app, and no other Service can get it. It announces no external IP or private Service."""
     if opened := _opened_on_talos(context):
         what = f"Service {listed(opened)} lacks its `loadBalancerClass` on Talos, so your whole network can reach it there"
         fix = Fix("let the next move create it again", back_to_planned(context.subject))
         return block(what, fix, value=len(opened), threshold=0, cluster="both")
     ports = [port for port in inventory_of(context).open_ports if port.moves]
-    nothing_moves = ok("no address moves with the app", value=0, threshold=0, cluster="both")
+    nothing_moves = ok("no IP address moves with the app", value=0, threshold=0, cluster="both")
     result = judge_move(context, ports, _of_the_app(context, ports)) if ports else nothing_moves
     return _with_external_addresses(context, result) if result.passes else result
 
@@ -139,13 +139,13 @@ def judge_move(context: Context, ports: Sequence[OpenPort], own_obstacles: Itera
     if not pools.pools_of(context, "target") and (unread := pools.unread_pool_kinds(context, "target")):
         return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
     if not pools.pools_of(context, "target") and (task := task_for_pool(context.tasks_ahead)):
-        return pending(task, "Talos has no pool of MetalLB or Cilium")
+        return pending(task, "Talos has no MetalLB or Cilium address pool")
     addresses = list(dict.fromkeys(port.addresses[0] for port in ports))
     obstacles = dict([*own_obstacles, *(obstacle for address in addresses for obstacle in _of_the_clusters(context, address))])
     values = {"value": len(obstacles), "threshold": 0, "cluster": "both"}
     if obstacles:
         return block("; ".join(obstacles), dict.fromkeys(obstacles.values()), **values)
-    note = f"While {listed(addresses)} moves, also in a rollback, it does not answer for some seconds, and open connections to it end."
+    note = f"While {listed(addresses)} moves or is rolled back, it does not answer for a few seconds, and open connections to it are lost."
     if risk := dropped_by_cilium(context, ports):
         return warn(risk, POD_ON_EACH_NODE, **values, **{FOR_THE_QUESTION: f"{note} {risk}."})
     return ok(f"{listed(addresses)} can move to Talos", **values, **{FOR_THE_QUESTION: note})
@@ -174,27 +174,27 @@ def _of_the_app(context: Context, ports: Sequence[OpenPort]) -> Iterator[Obstacl
 
 def _of_the_clusters(context: Context, address: str) -> Iterator[Obstacle]:
     for holder in pools.holders_of(context, "target", address):
-        yield f"{holder} has {address} on Talos already", "give that Service another address"
+        yield f"{holder} already has {address} on Talos", "give that Service another IP address"
     for pool in (pool for pool in pools.pools_of(context, "target") if pool.contains(address) and pool.name != pools.pool_name(address)):
-        fix = "take the addresses that K3s uses out of the pools of Talos. The move adds a pool for each one"
-        yield f"the pool {pool.name} of Talos contains {address}, which K3s uses", fix
+        fix = "take the IP addresses that K3s uses out of the pools on Talos. The move adds a pool for each one"
+        yield f"the pool {pool.name} on Talos contains {address}, which K3s uses", fix
     if (product := pools.product_of(context, "target")) is None:
-        yield "Talos has no pool of MetalLB or Cilium", "create one with addresses that K3s does not use"
+        yield "Talos has no MetalLB or Cilium address pool", "create one with IP addresses that K3s does not use"
     elif product.advertisement_kinds and not pools.advertisements_of(context):
-        yield f"{product.name} on Talos announces no address", "create an L2Advertisement or a BGPAdvertisement on Talos"
+        yield f"{product.name} on Talos announces no IP address", "create an L2Advertisement or a BGPAdvertisement on Talos"
     for service in context.list("source", "Service"):  # a released address returns to its pool
         is_waiting = value_at(service, "spec.type") == "LoadBalancer" and not value_at(service, "status.loadBalancer.ingress")
         if is_waiting and not private_class(service) and all(value_at(service, request) in (None, "", address) for request in pools.REQUESTS):
-            yield f"{name_of(service)} waits for an address on K3s, and would get {address}", "let it ask for another address, or delete it"
+            yield f"{name_of(service)} waits for an IP address on K3s, and would get {address}", "let it ask for another IP address, or delete it"
 
 
 @check(real_case="test_addresses.py::test_addresses_of_an_app_and_of_the_ingress_move_and_return", when="moving", timeout=15.0, sources=ONE_ADDRESS)
 def address_is_free(context: Context) -> CheckResult:
-    """Before one cluster takes an address of the app: no Service of the other cluster has it, and the app's Services there do not ask for it."""
+    """Before one cluster takes an IP address of the app, no Service of the other cluster has it, and the app's Services there do not ask for it."""
     taking, ports = context.changing, [port for port in inventory_of(context).open_ports if port.moves]
     address = next((port.addresses[0] for port in ports if taking is not None and port.service_ref(taking.system) == taking), "")
     if taking is None or not address:
-        return unknown("no address of the app is moving", cluster="both")
+        return unknown("no IP address of the app is moving", cluster="both")
     side = "source" if taking.system == "target" else "target"
     return has_released(context, side, address, {_name(port) for port in ports if address in port.addresses})
 
@@ -206,8 +206,8 @@ def has_released(context: Context, side: str, address: str, own: Collection[str]
         return ok(f"{cluster} is off", cluster=side)
     asking = [name_of(found) for found in context.list(side, "Service") if name_of(found) in own and value_at(found, "spec.type") == "LoadBalancer"]
     if holders := list(dict.fromkeys([*pools.holders_of(context, side, address), *asking])):
-        waiting = not_yet(f"{listed(holders)} still has {address} on {cluster}", waits_for=f"{cluster} to release the address", cluster=side)
-        return waiting.changed(fix=f"on {cluster}, give {listed(holders)} another address or another type, then repeat the command")
+        waiting = not_yet(f"{listed(holders)} still has {address} on {cluster}", waits_for=f"{cluster} to release the IP address", cluster=side)
+        return waiting.changed(fix=f"on {cluster}, give {listed(holders)} another IP address or another type, then repeat the command")
     if context.seconds_since(f"{address} free on the {side}") < _WITHDRAWAL:
         return not_yet(f"{cluster} has just released {address}", waits_for=f"the nodes of {cluster} to stop announcing it", cluster=side)
     return ok(f"{cluster} has released {address}", cluster=side)

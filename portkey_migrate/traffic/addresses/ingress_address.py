@@ -193,10 +193,10 @@ _USE_DNS = "replace this task with `names-lead-to-talos`, and change DNS"
 
 @check(real_case="test_addresses.py::test_addresses_of_an_app_and_of_the_ingress_move_and_return", when="moving", sources=ONE_ADDRESS)
 def ingress_address_can_move(context: Context) -> CheckResult:
-    """Each Service of K3s' ingress alone has one address from a pool. Talos can announce it, and its controller has the same ports and hosts."""
+    """Each ingress Service on K3s has one unshared IP address from a pool. Talos can announce it, and its controller has the same ports and hosts."""
     services = ingress_services.moving_services(context)
     if not services or not counterpart(context, services[0], is_first=True):
-        return block(f"no Service of an ingress controller has an address on {'Talos' if services else 'K3s'}", [_NAME_IT, f"or {_USE_DNS}"])
+        return block(f"no Service of an ingress controller has an IP address on {'Talos' if services else 'K3s'}", [_NAME_IT, f"or {_USE_DNS}"])
     ports = [port for service in services for port in pools.ports_of(service, moves=True)]
     obstacles = (_obstacles(context, service, counterpart(context, service, is_first=service is services[0])) for service in services)
     result = judge_move(context, ports, chain.from_iterable(obstacles))
@@ -207,7 +207,7 @@ def ingress_address_can_move(context: Context) -> CheckResult:
     reasons = [ingress_services.why_it_stays(context, service) or f"Talos has no Service like {name_of(service)}" for service in staying]
     addresses = [address for service in staying for address in published_addresses(service)]
     what = f"{listed(list(dict.fromkeys(addresses)))} stays on K3s: {'; '.join(reasons)}"
-    return worst_of([result, warn(what, "before K3s ends, point the names and clients of that address to Talos")], result)
+    return worst_of([result, warn(what, "before you decommission K3s, point the DNS names and clients of that IP address to Talos")], result)
 
 
 def _obstacles(context: Context, old: Object, new: Object) -> Iterator[Obstacle]:
@@ -219,19 +219,19 @@ def _obstacles(context: Context, old: Object, new: Object) -> Iterator[Obstacle]
     served_at = {"", *(address for service in (new, *of_its_pods) for address in published_addresses(service))}
     hosts = ingress_services.hosts_at(context, published_addresses(old)[0])
     if elsewhere := sorted({host.name for host in hosts if current_address(context, "target", host) not in served_at}):
-        yield f"on Talos, another Service than {name_of(new)} serves {listed(elsewhere, _SHOWN)}", f"{_NAME_IT}, or {_USE_DNS}"
+        yield f"on Talos, a Service other than {name_of(new)} serves {listed(elsewhere, _SHOWN)}", f"{_NAME_IT}, or {_USE_DNS}"
 
 
 @check(scenario="address-taken-twice", when="moving", reads=("source",), sources=ONE_ADDRESS)
 def ingress_address_is_free(context: Context) -> CheckResult:
-    """Before one cluster takes an address of the ingress, the other one has released it. Before Talos does, nothing answers there."""
+    """Before one cluster takes an ingress IP address, the other one has released it. Before Talos does, nothing answers there."""
     release = _release_before(context)
     address = release.moving_address(context)
     if context.rolling_back:
         return has_released(context, "target", address, ())
     result = has_released(context, "source", address, [name_of(service) for service in (release.on_k3s(context),) if service])
     if result.passes and context.fetch(address, address, "/", 1.0).status:
-        return not_yet(f"{address} still answers", waits_for="K3s to release the address")
+        return not_yet(f"{address} still answers", waits_for="K3s to release the IP address")
     return result
 
 
@@ -247,9 +247,9 @@ def _release_before(context: Context) -> ReleaseAddress:
 
 @check(scenario="target-ingress-down", when="moving", reads=("target",), timeout=120.0, sources=ONE_ADDRESS)
 def apps_answer_at_the_ingress_address(context: Context) -> CheckResult:
-    """Each host that users have reached at an address of K3s' ingress answers there again. An address without a host accepts connections."""
+    """Each host that users reached at an ingress IP address of K3s answers there again. An IP address without a host accepts connections."""
     results = [_answers_at(context, release) for release in _releases(context.copies) if release.moving_address(context)]
-    return next((result for result in results if not result.passes), None) or worst_of(results, block("no address has moved"))
+    return next((result for result in results if not result.passes), None) or worst_of(results, block("no IP address has moved"))
 
 
 def _answers_at(context: Context, release: ReleaseAddress) -> CheckResult:
@@ -260,7 +260,7 @@ def _answers_at(context: Context, release: ReleaseAddress) -> CheckResult:
     # Weeks can have passed since the moves, so an app may answer otherwise by now.
     found = [difference for reply in context.in_parallel([request.send for request in requests]) for difference in reply]
     if down := [difference.text for difference in found if difference.severity == Severity.DOWN]:
-        return not_yet(f"at {address}: {'; '.join(down[:_SHOWN])}", waits_for="the apps to answer at the address", cluster="target").normal_for(15)
+        return not_yet(f"at {address}: {'; '.join(down[:_SHOWN])}", waits_for="the apps to answer at the IP address", cluster="target").normal_for(15)
     return ok(f"{count(len(requests), 'host and path answers', 'hosts and paths answer')} at {address}", cluster="target")
 
 
@@ -286,7 +286,7 @@ def _accepts_connections(context: Context, release: ReleaseAddress) -> CheckResu
     is_limited = value_at(second, "spec.loadBalancerSourceRanges") != value_at(own, "spec.loadBalancerSourceRanges")
     if not is_limited and any(map(is_open, published_addresses(own))):
         what = f"{address} accepts no connection, although {name_of(own)} on Talos does"
-        return not_yet(what, waits_for="the ingress to answer at the address", cluster="target").normal_for(15)
+        return not_yet(what, waits_for="the ingress to answer at the IP address", cluster="target").normal_for(15)
     return warn(f"Talos has {address}, but this computer gets no connection there", "try it from one of its clients", cluster="target")
 
 
@@ -310,7 +310,7 @@ def move_address(task: Task, inventory: CopiedObjects | None) -> Recipe:
     """One address moves after the other, so that each is down only for its own seconds."""
     releases = _releases(inventory)
     checks = [Check("k3s-serves-nothing"), Check("ingress-address-can-move"), *certificates_are_current(task)]
-    what = f"{len(releases)} addresses of the ingress move" if releases[1:] else "The address of the ingress, which all apps share, moves"
+    what = f"{len(releases)} ingress IP addresses move" if releases[1:] else "The ingress IP address, which all apps share, moves"
     moves = [step for release in releases for step in (release, _beside(release, TakeAddress))]
     question = Confirm(f"{what} from K3s to Talos. Continue?")
     records = [RecordManagers("source", "Service", release.namespace, release.service) for release in releases if release.service]
@@ -328,6 +328,6 @@ INGRESS_ADDRESS_TASK = Method(
     MOVE_INGRESS_ADDRESS,
     move_address,
     return_address,
-    words={"moves": "the address that users reach moves to Talos", "back": "the address returns to K3s", "data": "none"},
+    words={"moves": "the IP address that users reach moves to Talos", "back": "the IP address returns to K3s", "data": "none"},
     kind="task",
 )

@@ -68,7 +68,7 @@ def why_it_stays(context: Context, service: Object) -> str:
     """Why the address of a Service cannot leave K3s; "" if it can."""
     address, *more = published_addresses(service)
     if more or not pools.product_of(context, "source", address):
-        return f"{name_of(service)} has {', '.join([address, *more])} on K3s. Only a single address from a pool of MetalLB or Cilium moves"
+        return f"{name_of(service)} has {', '.join([address, *more])} on K3s. Only a single IP address from a MetalLB or Cilium pool moves"
     if others := [holder for holder in pools.holders_of(context, "source", address) if holder != name_of(service)]:
         return f"{', '.join(others)} shares {address} with {name_of(service)} on K3s"
     return ""

@@ -27,7 +27,7 @@ from portkey_migrate.traffic.network_needs import counted
 
 _LOSS = "addresses"
 #: A Service at the address of a node would take the connections to these.
-_PORTS_OF_TALOS = {"6443/TCP": "the API server", "50000/TCP": "the API of Talos", "50001/TCP": "trustd of Talos"}
+_PORTS_OF_TALOS = {"6443/TCP": "the API server", "50000/TCP": "the Talos API", "50001/TCP": "Talos' trustd"}
 
 
 class _Ending(NamedTuple):
@@ -44,22 +44,22 @@ class _Ending(NamedTuple):
     sources="facts/cilium#addresses-of-the-nodes, facts/cilium#the-range-of-node-ports",
 )
 def addresses_are_kept(context: Context) -> CheckResult:
-    """If everything moves at once, the ingress and each other Service have the same addresses on Talos, and Cilium opens their ports."""
+    """In an all-at-once migration, the ingress and every other Service have the same IP addresses on Talos, and Cilium opens their ports."""
     plan = context.plan
     if not context.talos_comes_in_the_downtime or not plan.k3s_machines:
-        return skip("Talos does not replace K3s in one evening", cluster="source")
+        return skip("this is not an all-at-once migration", cluster="source")
     assignment = read_assignment(context)
     problems = [*_shared_ports(assignment), *_excluded_machines(plan)] if cilium.serves_at_nodes(plan) else []
     by_subject = grouped((_subject(ending.service, assignment, plan), ending) for ending in _endings(assignment, plan))
     for subject, endings in by_subject.items():
         names = [f"{ending.address} (Service {_name(ending.service)})" for ending in endings]
-        what = f"Talos will not answer at {listed(names, len(names))}, so DNS records, port forwardings and clients need another address"
+        what = f"Talos will not answer at {listed(names, len(names))}, so DNS records, port forwardings and clients need another IP address"
         for name in sorted({private_class(assignment.objects[ending.service]) for ending in endings} - {""}):
-            what += f". The class {name} stays, so only its controller on Talos can give a new one"
+            what += f". The loadBalancerClass {name} stays, so only its controller on Talos can assign a new IP address"
         remedies = dict.fromkeys(ending.remedy for ending in endings if ending.remedy)
         problems.append(report(context, _LOSS, [_name(ending.service) for ending in endings], what, remedies, subject=subject))
     problems += closed_ports(context, assignment, lambda holder: _subject(holder, assignment, plan))
-    return counted(problems, "each Service keeps its addresses", "source")
+    return counted(problems, "each Service keeps its IP addresses", "source")
 
 
 def ending_addresses(context: Context) -> set[str]:
@@ -101,7 +101,7 @@ def _endings(assignment: Assignment, plan: Plan) -> Iterator[_Ending]:
         for address in dict.fromkeys((*published, *external)):
             if address in kept:
                 continue
-            remedy = f"on K3s, give {_name(key)} one address of its own, from a pool or of a machine, and point its clients there"
+            remedy = f"on K3s, give {_name(key)} one IP address of its own, from a pool or a node, and point its clients there"
             if private_class(assignment.objects[key]):
                 remedy = ""  # each other address would open it to the network
             elif address in of_machines:
@@ -136,7 +136,7 @@ def _shared_ports(assignment: Assignment) -> Iterator[CheckResult]:
         for port in value_at(assignment.objects[key], "spec.ports") or ():
             number = f"{port['port']}/{port.get('protocol') or TCP}"
             if holders.setdefault(number, name) != name:
-                what = f"on Talos, {name} could take the port {number} of the machines from {holders[number]}"
+                what = f"on Talos, {name} could take port {number} of the nodes from {holders[number]}"
                 yield block(what, f"in the manifest of {name}, change that port, or the type to NodePort")
 
 
@@ -144,4 +144,4 @@ def _excluded_machines(plan: Plan) -> Iterator[CheckResult]:
     """`migrate` removes the label only from the configurations that it generates."""
     for node in plan.nodes.values():
         if node.config and cilium.NO_LOAD_BALANCER in str(documents_of(node, plan)):
-            yield block(f"no Service would get the address of {node.name}", f"remove the label {cilium.NO_LOAD_BALANCER} from {node.config}")
+            yield block(f"no Service would get the IP address of {node.name}", f"remove the label {cilium.NO_LOAD_BALANCER} from {node.config}")

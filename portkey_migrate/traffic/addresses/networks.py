@@ -16,7 +16,7 @@ from portkey_migrate.traffic.addresses.checks import ONE_ADDRESS
 
 @check(for_tasks=True, real_case="test_ingress_addresses.py::test_each_address_moves_and_stays_in_its_network", sources=ONE_ADDRESS)
 def services_keep_their_networks(context: Context) -> CheckResult:
-    """No Service has an address on Talos in the network of another pool of K3s than its own."""
+    """No Service has an IP address on Talos that is in the network of a K3s pool other than its own."""
     on_k3s = {name_of(service): published_addresses(service) for service in context.list("source", "Service")}
     of_k3s = pools.pools_of(context, "source")
     known = {network for pool in of_k3s for network in _networks(pool)}
@@ -31,7 +31,7 @@ def services_keep_their_networks(context: Context) -> CheckResult:
                 problems[f"Service {name} has {on_k3s[name][0]} on K3s, but {address} on Talos, which is in the network of another pool"] = fix
     if problems:
         return block("; ".join(problems), problems.values(), value=len(problems), threshold=0, cluster="both")
-    return ok(f"{count(len(compared), 'Service has', 'Services have')} an address on both clusters, none in another network", cluster="both")
+    return ok(f"{count(len(compared), 'Service has', 'Services have')} an IP address on both clusters, none in another network", cluster="both")
 
 
 def _networks(pool: pools.Pool) -> set[IPv4Network]:

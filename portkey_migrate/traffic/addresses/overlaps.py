@@ -31,10 +31,10 @@ def addresses_in_pools(context: Context) -> Iterator[CheckResult]:
     is_beside_k3s = not plan.moves_at_once and "source" in context.sides
     new = _new_addresses(plan)
     for pool in pools.pools_of(context, "source") if is_beside_k3s else ():
-        yield from _overlap(context, pool, new, "of K3s")
+        yield from _overlap(context, pool, new, "on K3s")
     needed = _existing_addresses(context) | new
     for pool in pools.pools_of(context, "target"):
-        yield from _overlap(context, pool, needed if _has_several_addresses(pool) else new, "of Talos")
+        yield from _overlap(context, pool, needed if _has_several_addresses(pool) else new, "on Talos")
     # A later task can give Talos the range of K3s, once the apps have left it.
     first_task = task_for_pool([*plan.tasks.values()]) if is_beside_k3s else ""
     for task in plan.tasks.values():
@@ -53,7 +53,7 @@ def _file_with(pool: Pool, task: Task, plan: Plan) -> str:
 
 def _new_addresses(plan: Plan) -> Users:
     found = {str(node.new["ip"]).partition("/")[0]: f"node {node.name}" for node in plan.nodes.values() if node.new is not None}
-    return found | {plan.target.facts.get("vip", ""): "the VIP of Talos"}
+    return found | {plan.target.facts.get("vip", ""): "the Talos VIP"}
 
 
 def _existing_addresses(context: Context) -> Users:
@@ -64,13 +64,13 @@ def _existing_addresses(context: Context) -> Users:
         for node in context.list(side, "Node"):
             found |= dict.fromkeys(addresses_of(node), f"node {node['metadata']['name']}")
     of_k3s = [plan.source.facts.get("vip", ""), *kube_vip_addresses(context)] if not plan.moves_at_once and "source" in context.sides else []
-    return found | dict.fromkeys((*of_k3s, taken_over_address(plan)), "the VIP of K3s")
+    return found | dict.fromkeys((*of_k3s, taken_over_address(plan)), "the K3s VIP")
 
 
 def _addresses_of_services(context: Context) -> Users:
     found: Users = {}
     for service in context.list("source", "Service"):
-        found |= dict.fromkeys(published_addresses(service), f"Service {name_of(service)} of K3s")
+        found |= dict.fromkeys(published_addresses(service), f"Service {name_of(service)} on K3s")
     return found
 
 
@@ -84,8 +84,8 @@ def _overlap(context: Context, pool: Pool, users: Mapping[str, str], origin: str
     if not inside or value_at(pool.manifest, "spec.autoAssign") is False or value_at(pool.manifest, "spec.disabled"):
         return
     named = listed([f"{address} ({user})" for address, user in inside.items()])
-    what = f"the {pool.product.pool_kind} {pool.name} {origin} contains {named}, and could give that address to a Service"
-    fix = "change the range of the pool, so that it no longer contains that address"
+    what = f"the {pool.product.pool_kind} {pool.name} {origin} contains {named}, and could give that IP address to a Service"
+    fix = "change the range of the pool, so that it no longer contains that IP address"
     is_vip_fixed = context.has_target or any(context.migration.reached(f"node/{name}", "installed") for name in context.plan.nodes)
     if context.plan.target.facts.get("vip") in inside and not is_vip_fixed:
         fix = "choose a `vip` outside the pool in phases/migration.yaml, or change the range of the pool"

@@ -58,10 +58,10 @@ class AllowSharing(Step):
         wanted = next((change.after[path] for path in pools.REQUESTS if path in change.after), "")
         if addresses and wanted in ("", *addresses):
             return ok(f"it has {addresses[0]}")
-        what = f"Service {self.namespace}/{self.service} has not got {wanted or 'an address'} on Talos"
+        what = f"Service {self.namespace}/{self.service} has not received {wanted or 'an IP address'} on Talos"
         if context.seconds_since(f"{self.name} {context.key}") > _PATIENCE:
             return warn(what)
-        return not_yet(what, replace(change.ref, name=""), "the load balancer of Talos", **{RETRY_AFTER: 1.0})
+        return not_yet(what, replace(change.ref, name=""), "the load balancer on Talos", **{RETRY_AFTER: 1.0})
 
 
 class ShareAddress(AllowSharing):

@@ -58,8 +58,8 @@ def has_address(service: Ref, address: str, context: Context, *, wanted: bool) -
     cluster = CLUSTERS[service.system]
     if (address in published_addresses(context.get(service).object)) == wanted:
         return ok(f"{cluster} has {address}" if wanted else f"{cluster} has released {address}")
-    what = f"Service {service.namespace}/{service.name} on {cluster} {'has not got' if wanted else 'still has'} {address}"
-    return not_yet(what, replace(service, name=""), f"the load balancer of {cluster}")
+    what = f"Service {service.namespace}/{service.name} on {cluster} {'has not received' if wanted else 'still has'} {address}"
+    return not_yet(what, replace(service, name=""), f"the load balancer on {cluster}")
 
 
 class _OfService(Step):
@@ -106,7 +106,7 @@ class KeepNodePorts(_OfService):
         kept = {port.get("nodePort") for port in (change.after or {}).get("spec.ports") or []}
         lost = dict.fromkeys(str(port.node_port) for port in self._open_ports(context) if port.node_port and port.node_port not in kept)
         if result.passes and lost and not context.rolling_back:
-            return warn(f"Service {self.namespace}/{self.service} has another node port on Talos, where {', '.join(lost)} is in use")
+            return warn(f"Service {self.namespace}/{self.service} has a different node port on Talos, where {', '.join(lost)} is in use")
         return result
 
     def fix_for(self, refusal: SendRefused) -> Fixes:
@@ -172,7 +172,7 @@ class TakeServiceAddress(_OfAddress):
         if self.k3s_has_ended and (product is None or not set(pools.holders_of(context, "target", self.address)) <= set(sharing)):
             return {}
         if product is None:
-            raise Blocked(f"Talos has no pool for the address {self.address} any more", check="addresses-can-move")
+            raise Blocked(f"Talos has no pool for the IP address {self.address} any more", check="addresses-can-move")
         original = context.get(Ref("source", "Service", self.namespace, self.service)).object or {}
         release = context.changes.get(ReleaseServiceAddress(self.namespace, self.service, self.address).name)
         earlier = {path: value_at(original, path) for path in KEPT_WITH_THE_ADDRESS} | dict(release.before or {} if release else {})
@@ -189,7 +189,7 @@ class TakeServiceAddress(_OfAddress):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if not change.after:
-            fix = f"give the clients of {self.address} the address that the Service has on Talos"
+            fix = f"give the clients of {self.address} the IP address that the Service has on Talos"
             return warn(f"Service {self.namespace}/{self.service} cannot have {self.address} on Talos", fix)
         return super().verify(change, context)
 

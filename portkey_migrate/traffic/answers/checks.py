@@ -47,7 +47,7 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
         return probe_checks.hosts_answer_before_the_move(context)
     if earlier := before_the_drain(context):
         answers_record.keep(context, {key: Answer.restored(answer) for key, answer in earlier["answers"].items()})
-        return ok("the answers from before the drain count", cluster="source", **{RECORDED_ANSWERS: earlier["answers"]})
+        return ok("the answers recorded before the drain are used", cluster="source", **{RECORDED_ANSWERS: earlier["answers"]})
     inventory = inventory_of(context)
     recorded, without_address = answers_record.read_answers(context, inventory)
     shown = {entry.place.backend for entry in recorded if entry.answer.is_success}
@@ -64,10 +64,10 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     record = {**{entry.place.key: entry.answer for entry in recorded}, **answers_record.read_plain_http(context, inventory, recorded)}
     answers_record.keep(context, record)
     values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in record.items()}
-    doubts = [*_doubts(hidden), *(f"{place.label} cannot be compared: its address on K3s is unknown" for place in without_address)]
+    doubts = [*_doubts(hidden), *(f"{place.label} cannot be compared: its IP address on K3s is unknown" for place in without_address)]
     if silent := [f"{entry.place.label} on K3s: {describe(entry.answer)}" for entry in recorded if entry.is_unanswered]:
         is_off = f"{_joined(silent)}. The computer behind it may be switched off"
-        return warn(_joined([is_off, *doubts]), "the route moves all the same: try it when that computer is on", **values)
+        return warn(_joined([is_off, *doubts]), "the route moves anyway: try it when that computer is on", **values)
     if doubts:
         return warn(_joined(doubts), "try these yourself after the move; `http:` in phases/apps.yaml names a path that shows more", **values)
     return ok(_joined([f"{entry.place.label}: {describe(entry.answer)}" for entry in recorded]) or "the app has no route and no open port", **values)
@@ -97,7 +97,7 @@ def _doubts(hidden: Sequence[Recorded]) -> Iterator[str]:
 
 @check(scenario="target-ingress-down", timeout=30.0, sources="facts/kubernetes#requests-through-the-api-server")
 def target_ingress_answers(context: Context) -> CheckResult:
-    """The routes and ports of Talos answer as those of K3s did. Until the switchover they lead to the app on K3s, through its relay."""
+    """The routes and ports on Talos answer as those on K3s did. Until the switchover they forward to the app on K3s, through its relay."""
     if probe_checks.is_used(context):
         return probe_checks.target_ingress_answers(context)
     if before_the_drain(context):
@@ -118,7 +118,7 @@ def target_ingress_answers(context: Context) -> CheckResult:
     confirms="answers:target", scenario="target-app-broken", when="moving", timeout=120.0, sources="facts/kubernetes#requests-through-the-api-server"
 )
 def app_answers_on_target(context: Context) -> CheckResult:
-    """The app on Talos answers as it did on K3s, before the users of K3s are led to it."""
+    """The app on Talos answers as it did on K3s, before K3s forwards its users to it."""
     if probe_checks.is_used(context):
         return probe_checks.app_answers_on_target(context)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
@@ -132,7 +132,7 @@ def app_answers_on_target(context: Context) -> CheckResult:
 
 @check(confirms="serves:target", scenario="route-not-taken", when="moving", sources="facts/kubernetes#endpoints")
 def app_answers_publicly(context: Context) -> CheckResult:
-    """After the switchover, the app answers as recorded at the addresses of both clusters."""
+    """After the switchover, the app answers as recorded at the IP addresses of both clusters."""
     if probe_checks.is_used(context):
         return probe_checks.app_answers_publicly(context)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
@@ -150,7 +150,7 @@ def app_answers_publicly(context: Context) -> CheckResult:
     sources="facts/kubernetes#endpoints",
 )
 def app_answers_on_new_address(context: Context) -> CheckResult:
-    """After everything has moved at once, the app answers as recorded at the addresses of Talos."""
+    """After an all-at-once migration, the app answers as recorded at the Talos IP addresses."""
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True, addresses_as_now=True)
     if not any(place.path for place in comparison.places) and not (ready := pods_are_ready(context, "target")).passes:
         return ready
@@ -223,7 +223,7 @@ def _has_ready_endpoint(context: Context, service: Ref) -> bool:
 
 @check(confirms="serves:source", scenario="route-not-given-back", when="moving", reads=("source",), sources="facts/kubernetes#endpoints")
 def source_answers_publicly(context: Context) -> CheckResult:
-    """After a rollback, the app answers at the addresses of K3s, and at that of Talos for each name that leads there."""
+    """After a rollback, the app answers at the K3s IP addresses, and at the Talos IP address for each DNS name that points there."""
     if probe_checks.is_used(context):
         return probe_checks.source_answers_publicly(context)
     if before_the_drain(context):
@@ -252,13 +252,13 @@ def _also_through_talos(comparison: Comparison, on_k3s: CheckResult) -> CheckRes
     if result.passes:
         return result if result.verdict == "warn" else on_k3s
     changes = dict.fromkeys(name.remedy("source") for name in names.values())
-    return result.changed(fix=["K3s serves the app, but its users are led to Talos", *changes, "then run the command again"])
+    return result.changed(fix=["K3s serves the app, but its users are sent to Talos", *changes, "then run the command again"])
 
 
 def compare(comparison: Comparison, name: str, requests: Sequence[Request], waits_for: Collection[Severity], side: Side) -> CheckResult:
     """Sends the requests. A difference of another severity than `waits_for` is a warning. `side`: where the app is expected to answer."""
     if not requests:
-        return skip("the app has no host and no port that can be asked")
+        return skip("the app has no host and no port that can be probed")
     found = comparison.send(name, requests, waits_for)
     first = next((place for place in comparison.places if place.path), comparison.places[0])
     before = comparison.before(first)

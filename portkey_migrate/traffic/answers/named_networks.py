@@ -74,7 +74,7 @@ def explain_refusal(before: int, now: int, context: Context, side: str = "target
     of_k3s, of_talos = (pod_network(networks_of_nodes(context.list(cluster, "Node"))) for cluster in ("source", side))
     if not (of_k3s and of_talos) or of_k3s == of_talos:
         return ""
-    return f"The app may trust only proxies in {of_k3s}, the Pod network of K3s: add {of_talos} to its list of trusted proxies"
+    return f"The app may trust only proxies in {of_k3s}, the Pod CIDR of K3s: add {of_talos} to its list of trusted proxies"
 
 
 @check(
@@ -84,10 +84,10 @@ def explain_refusal(before: int, now: int, context: Context, side: str = "target
     settled_by=("time",),
 )
 def app_trusts_the_new_proxies(context: Context) -> CheckResult:
-    """No setting of the app, such as its trusted proxies, names the Pod or Service network of K3s without that of Talos."""
+    """No setting of the app, such as its trusted proxies, names the Pod or Service CIDR of K3s without that of Talos."""
     pods = Network("Pod", pods_of(context, "source"), pods_of(context, "target"))
     if not pods.of_talos:
-        return skip("the Pod network of Talos is not known", cluster="both")
+        return skip("the Pod CIDR of Talos is not known", cluster="both")
     services = Network("Service", *([found] if (found := services_of(context, side)) else [] for side in ("source", "target")))
     inventory = inventory_of(context)
     fails_in_downtime = bool(inventory.hosts and context.rollback_seconds)
@@ -95,7 +95,7 @@ def app_trusts_the_new_proxies(context: Context) -> CheckResult:
     settings, unread = _search_containers(context) if has_files and (pods.may_be_missed or services.may_be_missed) else ([], [])
     proxies = [setting for setting in settings if setting.is_about_proxies and fails_in_downtime and pods.missed_by(setting.ranges)]
     results = [_refused_proxies(context, proxies, pods)] if proxies else [*_losses(context, settings, pods, services)]
-    passed = f"found no setting that lacks the networks of Talos{f'; {listed(unread)} could not be searched' if unread else ''}"
+    passed = f"found no setting that lacks the CIDRs of Talos{f'; {listed(unread)} could not be searched' if unread else ''}"
     return worst_of(results, ok(passed, cluster="both"))
 
 
@@ -124,7 +124,7 @@ def settings_in(output: str, container: str) -> Iterator[Setting]:
 
 def _refused_proxies(context: Context, settings: Sequence[Setting], pods: Network) -> CheckResult:
     named = [str(network) for setting in settings for network in pods.missed_by(setting.ranges)]
-    what = f"the trusted proxies in {listed([*map(str, settings)])} include Pods of K3s ({listed([*dict.fromkeys(named)])}), and not all of Talos"
+    what = f"the trusted proxies in {listed([*map(str, settings)])} include K3s Pods ({listed([*dict.fromkeys(named)])}), but not all Talos Pods"
     remedies = dict.fromkeys(remedy_for(setting.place, pods.of_talos) for setting in settings)
     if context.can_ask_talos:
         return block(what, remedies, cluster="both")
@@ -148,13 +148,13 @@ def _losses(context: Context, settings: Sequence[Setting], pods: Network, servic
         for network in (pods, services):
             if named := [*map(str, network.missed_by(setting.ranges))]:
                 of_talos = pod_network(network.of_talos)
-                what = f"{listed(named)} in {setting} is in the {network.use} network of K3s, and that of Talos is {of_talos}"
+                what = f"{listed(named)} in {setting} is in the {network.use} CIDR of K3s, and that of Talos is {of_talos}"
                 yield report(context, "networks", named, what, f"add {of_talos} to that setting, on K3s", cluster="both")
     if named := [str(single.network_address) for single in in_objects.named if single.num_addresses == 1 and any(map(single.subnet_of, pods.of_k3s))]:
-        what = f"{listed(named)} in {in_objects} is the address of a Pod on K3s. On Talos, any other Pod can have it"
-        yield report(context, "networks", named, what, "use a Service with a selector, or the whole Pod network, in its place", cluster="both")
+        what = f"{listed(named)} in {in_objects} is the IP address of a Pod on K3s. On Talos, any other Pod can have it"
+        yield report(context, "networks", named, what, "use a Service with a selector, or the whole Pod CIDR, instead", cluster="both")
     cluster_ips = {value_at(service, "spec.clusterIP") for service in assignment.index.list("source", "Service")} if services.may_be_missed else ()
     for setting in settings:
         if named := [text for single in setting.named if single.num_addresses == 1 and (text := str(single.network_address)) in cluster_ips]:
             what = f"{listed(named)} in {setting} is a cluster IP that only K3s has"
-            yield report(context, "networks", named, what, "use the name of the Service in place of its address", cluster="both")
+            yield report(context, "networks", named, what, "use the name of the Service instead of its IP address", cluster="both")

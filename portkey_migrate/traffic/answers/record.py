@@ -49,7 +49,7 @@ _SAME_REDIRECT = {308: 301, 307: 302, 303: 302}
 _CONNECTIONS = {CLOSED: "no connection", GREETS: "a connection with a greeting", WAITS: "a connection without a greeting"}
 _TRY_LATER = "try it when that computer is on"
 _ADMIT_TALOS = (
-    "let the computer behind it admit the nodes of Talos, in its firewall and as proxies. "
+    "let the computer behind it admit the Talos nodes, in its firewall and as proxies. "
     "Its Service also needs the same endpoints, or the same name in DNS, on both clusters"
 )
 
@@ -80,7 +80,7 @@ class Difference(NamedTuple):
 def describe(answer: Answer) -> str:
     """`302 to https://login.example.org/`, for a message."""
     if answer.login == CLIENT_CERTIFICATE:
-        return "a demand for a client certificate"
+        return "a request for a client certificate"
     if answer.is_websocket:
         return f"{answer.status} (WebSocket)"
     if not answer.status:
@@ -126,7 +126,7 @@ def _of_http(context: Context, place: Place, side: str, before: Answer, now: Ans
         controller += ". If other hosts answer there, a NetworkPolicy of the app may keep that controller out"
         return Severity.DOWN, _look_at_pods(context, place, side) if now.status else controller
     if now.is_default_page and not before.is_default_page:
-        reasons = "its class or Gateway is missing, or a Middleware that it names"
+        reasons = "its IngressClass or Gateway is missing, or a Middleware that it names"
         return Severity.DOWN, f"{cluster} does not serve {_route(place)}. Often {reasons}; the log of the ingress controller says which"
     if _is_alike(before, now):
         return None
@@ -138,7 +138,7 @@ def _of_http(context: Context, place: Place, side: str, before: Answer, now: Ans
 def _of_another_answer(context: Context, place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str | Fix]:
     middlewares = f"compare the Middlewares and annotations of {_route(place)}, and the options of the ingress controller, on both clusters"
     if now.redirect == place.url != before.redirect:
-        return Severity.DOWN, f"the address redirects to itself: {middlewares}"
+        return Severity.DOWN, f"the URL redirects to itself: {middlewares}"
     is_login_of_another_host = bool(before.redirect) and urlsplit(before.redirect).hostname != urlsplit(place.url).hostname
     if now.is_success and (before.refuses or before.is_default_page or is_login_of_another_host):
         return Severity.EXPOSED, f"{CLUSTERS[side]} admits a client that was kept out: {middlewares}"
@@ -181,15 +181,15 @@ def _for_a_certificate(context: Context, place: Place, side: str) -> str | Fix:
     if not context.uses("source", TRAEFIK):
         return advice
     if side == "source":
-        return f"{advice}. If a resolver of Traefik has renewed it on Talos, copy its file back, as in docs/guides/dns-and-addresses.md"
+        return f"{advice}. If a Traefik resolver has renewed it on Talos, copy its file back, as in docs/guides/dns-and-addresses.md"
     if task := task_for_method([*context.plan.tasks.values()], COPY_TRAEFIK_CERTIFICATES):
-        return Fix(f"{advice}. If a resolver of Traefik orders it", f"migrate advance task {task}")
-    return FileEdit(f"{advice}. If a resolver of Traefik orders it, add before the app's row in its phase", f"- task: {COPY_TRAEFIK_CERTIFICATES}")
+        return Fix(f"{advice}. If a Traefik resolver orders it", f"migrate advance task {task}")
+    return FileEdit(f"{advice}. If a Traefik resolver orders it, add before the app's row in its phase", f"- task: {COPY_TRAEFIK_CERTIFICATES}")
 
 
 def _certificate(answer: Answer) -> str:
     origin = "self-signed" if answer.certificate_is_self_signed else f"by {answer.certificate_issuer or 'an issuer without a name'}"
-    validity = f"valid until {answer.certificate_until}" if answer.certificate_is_current else f"not valid today, ends {answer.certificate_until}"
+    validity = f"valid until {answer.certificate_until}" if answer.certificate_is_current else f"not valid today, expiry {answer.certificate_until}"
     return f"a certificate for {listed(answer.certificate_names) or 'no name'} ({origin}, {validity})"
 
 
@@ -365,10 +365,10 @@ class Comparison:
                 requests.append(self.at_address(place, side, address))
             elif (place.host is not None and not accepts(self.context.plan, Finding(self.subject, "routes", place.host.ingress))) or moves:
                 # Another Service need not get an address on Talos: its clients go on using K3s.
-                remedy = f"give its {'load balancer' if moves else 'ingress controller or Gateway'} on {CLUSTERS[side]} an address"
+                remedy = f"give its {'load balancer' if moves else 'ingress controller or Gateway'} on {CLUSTERS[side]} an IP address"
                 # While K3s runs, users can go on reaching a host there. A controller on the nodes' own network publishes no address.
                 severity = Severity.NOTICE if self.inventory.moves_alone and not moves else Severity.DOWN
-                missing = Difference(severity, f"{place.label} on {CLUSTERS[side]}", "an answer", "no address to ask", remedy)
+                missing = Difference(severity, f"{place.label} on {CLUSTERS[side]}", "an answer", "no IP address to probe", remedy)
                 requests.append(Request(f"{side} {place.key}", place.label, partial(list, [missing])))
         return requests
 

@@ -78,7 +78,7 @@ def _of_udp(inventory: AppInventory, serves: Side, context: Context) -> Iterator
         step = udp.MakeUdpSlice(near, *service)
         fields = {"endpoints": udp.endpoints_on(context, serves)}
         if not matches(context.get(ref := step.ref(context)).object, fields):
-            yield Outdated(f"{ref} does not lead UDP to the right node of {CLUSTERS[serves]}", [step, Update(ref, fields)])
+            yield Outdated(f"{ref} does not forward UDP to the right {CLUSTERS[serves]} node", [step, Update(ref, fields)])
     for diversion in udp.diversions(udp.DivertUdp, near, inventory):
         found = find(ref := diversion.ref(context), context)
         if found is not None and not matches(found, udp.diverted(found)):
@@ -109,7 +109,7 @@ def changed_policies(relays: Sequence[Relay], near: str, states: States, context
         is_copy = now[0] in (copied, then[1]) if copy else bool(states) or near == "target"
         if now[1] in (now[0], copied) or now == then:
             continue
-        text = f"NetworkPolicy {ref.namespace}/{ref.name} on {CLUSTERS[near]} is not as on {CLUSTERS[sides[1]]}"
+        text = f"NetworkPolicy {ref.namespace}/{ref.name} on {CLUSTERS[near]} differs from the one on {CLUSTERS[sides[1]]}"
         others = (pod for pod in context.list(near, "Pod", ref.namespace) if not value_at(pod, MADE_BY_FIELD) and not is_finished(pod))
         misses_relay = states and original and not any(applies_to(original, relay.labels) for relay in relays)  # whose labels are recorded
         if not is_copy or misses_relay or any(policy and applies_to(policy, ObjectMeta(pod).labels) for pod in others for policy in (copy, original)):
@@ -138,7 +138,7 @@ def _unused_relays(stand_in: AppStandIn, context: Context) -> Iterator[Outdated]
             if not is_used and service_selects(find(ref, context) or {}, ObjectMeta(found["spec"]["template"]).labels):
                 parts = [replace(ref, kind=kind, name=relay_name(name)) for kind in ("ReplicaSet", "Secret", "NetworkPolicy")]
                 parts += [Ref("source", kind, ref.namespace, to_name(name)) for kind in ("Service", "NetworkPolicy")]
-                yield Outdated(f"{parts[0]} stands for no workload any more", [Update(part, None) for part in parts])
+                yield Outdated(f"{parts[0]} no longer stands in for any workload", [Update(part, None) for part in parts])
 
 
 def changes_of(stand_in: AppStandIn, context: Context) -> Iterator[str]:
@@ -148,7 +148,7 @@ def changes_of(stand_in: AppStandIn, context: Context) -> Iterator[str]:
     for relay in stand_in.relays:
         ref = Ref("target", "ReplicaSet", relay.namespace, relay_name(relay.name))
         if (template := value_at(find(ref, context), "spec.template")) and not _has_ports_and_labels(template, relay):
-            yield f"{ref} has other ports or labels than the app"
+            yield f"{ref} has different ports or labels than the app"
 
 
 def _with_ports(relay: Relay, side: Side, inventory: AppInventory, context: Context) -> Relay:
@@ -213,13 +213,13 @@ def of_pods(secret: Step, workload: MakeRelay | MakeEntrance, context: Context) 
     unknown = [address for address in secret.sent_only(context)[NODES_FIELD].split() if address not in known.split()] if known else []
     problem = f"does not know the node {listed(unknown)}" if unknown else ""
     if isinstance(workload, MakeRelay) and not _has_ports_and_labels(template, workload.relay):
-        problem = "has other ports or labels than the app"
+        problem = "has different ports or labels than the app"
     has_program = contains(template["spec"]["containers"][0], {key: pod["containers"][0][key] for key in ("image", "command")})
     is_unfinished = value_at(found, _USUAL_REPLICAS) or (isinstance(workload, MakeRelay) and has_kept_old_pods(found, own_pods(context, ref)))
     if problem or not has_program or is_unfinished or not renewal.first_change(observed, context).is_noop:
         pods = value_at(found, REPLICAS) and (int(value_at(found, _USUAL_REPLICAS) or 0) or value_at(found, REPLICAS))  # a stopped relay stays so
         steps = [Update(ref, {_USUAL_REPLICAS: str(pods)}), renewal, *_replacement(workload, template, pod, pods, context)]
-        yield Outdated(f"{ref} {problem or 'has other settings than a new one'}", steps, is_wrong=bool(problem))
+        yield Outdated(f"{ref} {problem or 'has different settings than a new one'}", steps, is_wrong=bool(problem))
 
 
 def has_kept_old_pods(replica_set: Object, pods: Sequence[Object]) -> bool:

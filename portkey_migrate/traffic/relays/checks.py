@@ -27,7 +27,7 @@ _QUOTA = "exceeded quota: "
 
 @check(scenario="relay-deleted", when="between", timeout=300.0, sources="facts/haproxy#health-checks")
 def relays_are_ready(context: Context) -> CheckResult:
-    """Both entrances run, each relay of the app reaches the other cluster, and no connection leads from K3s to Talos yet."""
+    """Both entrances run, each relay of the app reaches the other cluster, and no connection goes from K3s to Talos yet."""
     relays = inventory_of(context).relays
     if not relays:
         return skip("the app needs no relay")
@@ -49,7 +49,8 @@ def relays_are_ready(context: Context) -> CheckResult:
         # A Pod that a quota refuses now would take the room of the app as soon as that stops.
         is_complete = len(pods) >= ((workload.kind == "ReplicaSet" and value_at(context.get(workload).object, "spec.replicas")) or 1)
         if not is_complete and (refusal := _refusal_by_quota(context, workload)):
-            return block(f"{workload} cannot create its Pods: {refusal}", "raise the quota of the namespace until K3s ends", cluster=workload.system)
+            advice = "raise the quota of the namespace until K3s is decommissioned"
+            return block(f"{workload} cannot create its Pods: {refusal}", advice, cluster=workload.system)
         if not is_complete or not any(map(is_ready, pods)):
             why, commands = explain(context, workload, pods)
             message = f"{workload} is not ready{f': {why}' if why else ''}{_what_it_needs(context, workload) if commands else ''}"

@@ -60,7 +60,7 @@ class AwaitTraefik(Settle):
         left = max(self._seconds_left(self.at_least, change, context), _LAST_REQUESTS - context.seconds_since(seen))
         if left > 0:
             return pause.changed(values={**pause.values, RETRY_AFTER: left})
-        return once_cilium_follows(ok("each Pod of Traefik leads to the relay"), self.side, self.name, context)
+        return once_cilium_follows(ok("each Traefik Pod routes to the relay"), self.side, self.name, context)
 
     def _has_followed(self, context: Context) -> bool:
         inventory = inventory_of(context)

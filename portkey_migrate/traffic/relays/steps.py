@@ -133,8 +133,8 @@ class MakeRelay(OfRelay, MakeOnce):
         ends = [pod["metadata"].get("deletionTimestamp") for relay in relays for pod in relay_pods(context, self.side, relay)]
         if waiting := [end for end in ends if not end or datetime.fromisoformat(end) > context.now()]:
             watch = Ref(self.side, "Pod", self.relay.namespace, "")
-            return not_yet(f"{count(len(waiting), 'Pod has', 'Pods have')} not ended", watch, "Pods to end", **{RETRY_AFTER: 2.0})
-        return ok("its Pods have ended")
+            return not_yet(f"{count(len(waiting), 'Pod has', 'Pods have')} not terminated", watch, "Pods to terminate", **{RETRY_AFTER: 2.0})
+        return ok("its Pods have terminated")
 
 
 # ---- switches ----

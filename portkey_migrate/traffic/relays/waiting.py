@@ -64,7 +64,7 @@ class CountConnections(Settle):
         far_side = OTHER_SIDE[self.serves]
         way_back = context.changes.get(LeadBack(far_side, self.relay).name)
         if way_back is None or not way_back.after:
-            return _not_counted(f"{CLUSTERS[far_side]} has not led them back") if pause.passes else pause
+            return _not_counted(f"{CLUSTERS[far_side]} has not forwarded them back") if pause.passes else pause
         if not (followed := once_cilium_follows(pause, self.serves, self.name, context)).passes:
             return followed
         far = _ask_entrance(far_side, context)
@@ -96,7 +96,7 @@ def _reason_to_wait(far: Sequence[Tally], near: Sequence[Tally]) -> str:
         return f"{count(held, 'connection waits', 'connections wait')} at the entrances"
     if any(tally.quiet < _QUIET for tally in far):
         return "new connections still go to the other cluster"
-    return next((f"leading connections back for all of connection-wait: {tally.gap}" for tally in far if tally.held is None), "")
+    return next((f"forwarding connections back for all of connection-wait: {tally.gap}" for tally in far if tally.held is None), "")
 
 
 def _counted(tallies: Sequence[Tally]) -> CheckResult:
@@ -166,7 +166,7 @@ def _ask_pod(side: Side, pod: Mapping[str, Any], seconds: int, context: Context)
     if reply["status"] == HTTPStatus.NOT_IMPLEMENTED:
         return Tally(gap="the relay-image has no Lua")
     if reply["status"] != HTTPStatus.OK:
-        return Tally(gap=f"the entrance of {CLUSTERS[side]} cannot be asked ({reply.get('error') or reply['status']})")
+        return Tally(gap=f"the entrance of {CLUSTERS[side]} cannot be queried ({reply.get('error') or reply['status']})")
     try:
         return Tally(**json.loads(reply["body"]))
     except (ValueError, TypeError):  # that of an earlier release answers each path like its readiness probe

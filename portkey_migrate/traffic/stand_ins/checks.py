@@ -50,7 +50,7 @@ def _called_apps(context: Context) -> set[str]:
 
 @check(blocks=False, scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
 def callers_still_reach_the_app(context: Context) -> CheckResult:
-    """Each app on the source that this app names can get a stand-in on the target, and no policy of a network plugin keeps out the entrance."""
+    """Each app on K3s that this app names can get a stand-in on Talos, and no policy of a network plugin keeps out the entrance."""
     if not _has_stand_ins(context):
         return skip(_WITHOUT_RELAYS, cluster="both")
     findings = [*_lost_calls(context), *_lack_of_own_stand_in(context), *_policies_against_the_entrance(context)]
@@ -94,7 +94,7 @@ def _policies_against_the_entrance(context: Context) -> Iterator[CheckResult]:
 
 @check(scenario="no-room-for-relays", sources="facts/kubernetes#room-on-other-nodes")
 def relays_fit(context: Context) -> CheckResult:
-    """The nodes of both clusters allow enough Pods for the relays, and those of the target also for the app."""
+    """The nodes of both clusters allow enough Pods for the relays, and those of Talos also for the app."""
     if not _has_stand_ins(context):
         return skip(_WITHOUT_RELAYS, cluster="both")
     inventory = inventory_of(context)
@@ -107,9 +107,9 @@ def relays_fit(context: Context) -> CheckResult:
         free = context.remembered(f"free Pods of the {side}", partial(_free_pods, context, side))
         if free is not None and free < needed:
             fix = f"add a node, or raise `maxPods` of the kubelets{f', or {_NOT_CALLED}' if side == 'target' and missing else ''}"
-            what = f"the nodes of {CLUSTERS[side]} have room for {max(free, 0)} more Pods, and the move needs {needed}"
+            what = f"the {CLUSTERS[side]} nodes have capacity for {max(free, 0)} more Pods, and the move needs {needed}"
             return block(what, fix, value=free, threshold=needed, cluster=side)
-    return ok(f"both clusters have room for the app's relays{f', and Talos for {missing} of planned apps' if missing else ''}", cluster="both")
+    return ok(f"both clusters have capacity for the app's relays{f', and Talos for {missing} of planned apps' if missing else ''}", cluster="both")
 
 
 def _free_pods(context: Context, side: str) -> int | None:
@@ -120,7 +120,7 @@ def _free_pods(context: Context, side: str) -> int | None:
 
 @check(real_case="test_calls.py::test_calls_follow_each_move_and_rollback", sources="facts/kubernetes#endpoints")
 def stand_in_is_current(context: Context) -> CheckResult:
-    """The relays that the target has had for the app since another app moved still match its workloads, labels, ports and policies."""
+    """The relays that Talos has had for the app since another app moved still match its workloads, labels, ports and policies."""
     own = [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" == context.subject] if _has_stand_ins(context) else []
     if changes := [change for app in own if any(find(ref, context) for ref in app.objects) for change in changes_of(app, context)]:
         fix = Fix(to_copy="migrate refresh")
@@ -130,7 +130,7 @@ def stand_in_is_current(context: Context) -> CheckResult:
 
 @check(scenario="stand-in-stopped", when="between", timeout=120.0, sources="facts/kubernetes#endpoints")
 def stand_ins_are_ready(context: Context) -> CheckResult:
-    """The relays of the planned apps have a ready Pod on the target, before the app can call them from there."""
+    """The relays of the planned apps have a ready Pod on Talos, before the app can call them from there."""
     if not _has_stand_ins(context):
         return skip(_WITHOUT_RELAYS, cluster="target")
     others = [stand_in for stand_in in _of_others(context) if not stand_in.problem]

@@ -71,7 +71,7 @@ def _stand_in_of(app: App, assignment: Assignment, context: Context) -> AppStand
     if context.migration.reached(subject, "prepared"):
         inventory = context.migration.recorded(subject)
         is_unreachable = isinstance(inventory, AppInventory) and not inventory.has_relays and not context.migration.reached(subject, "routed")
-        return AppStandIn(app.name, problem="an earlier release has prepared it, without relays") if is_unreachable else None
+        return AppStandIn(app.name, problem="an earlier release prepared it without relays") if is_unreachable else None
     keys = [*assigned.of_kind(*COPIED_KINDS), *(key for key in assigned.created if key.kind == "Service")]
     if not any(key.kind == "Service" for key in keys):
         return None
@@ -100,7 +100,7 @@ def _problems(objects: Sequence[Ref], of_app: Sequence[ObjectKey], assignment: A
         if ref.kind == "Service" and found is not None and not value_at(found, MADE_BY_FIELD) and not is_external:
             yield f"Talos has a Service {ref.namespace}/{ref.name} of its own"
         if is_external and found is None and _leads_to_a_pod(ObjectKey(ref.kind, ref.namespace, ref.name), assignment):
-            yield f"its Service {ref.name} leads to an address of the Pod network, which any Pod of Talos can have"
+            yield f"its Service {ref.name} points to an IP address in the Pod CIDR, which any Pod on Talos can have"
         if ref.kind == "NetworkPolicy" and found is None:
             policy = assignment.objects[ObjectKey(ref.kind, ref.namespace, ref.name)]
             pods = (pod for pod in context.list("target", "Pod") if ObjectMeta(pod).namespace == ref.namespace and not is_relay(pod))

@@ -43,7 +43,7 @@ def _lasting_node(context: Context, side: str) -> str:
     """The address of the ready node that stays longest in a cluster: the oldest of Talos, or the last that the plan takes from K3s."""
     nodes = [node for node in context.list(side, "Node") if is_node_ready(node)]
     if not nodes:
-        raise Blocked(f"no node of {CLUSTERS[side]} is ready")
+        raise Blocked(f"no {CLUSTERS[side]} node is ready")
     if side == "target":
         return address_of(min(nodes, key=lambda node: str(value_at(node, "metadata.creationTimestamp"))))
     turns = {subject: turn for turn, subject in enumerate(context.plan.subjects())}

@@ -55,7 +55,7 @@ def of_each_backup(check_one: Callable[[Context, Ref, Mapping[str, Any]], CheckR
 
     def check_if_there(context: Context, ref: Ref) -> CheckResult:
         if (source := context.get(ref).object) is None:
-            return block(f"ReplicationSource {ref.namespace}/{ref.name} does not exist on the source any more", cluster="source")
+            return block(f"ReplicationSource {ref.namespace}/{ref.name} no longer exists on K3s", cluster="source")
         return check_one(context, ref, source)
 
     @wraps(check_one)
@@ -77,7 +77,7 @@ def _backups(context: Context, side: str) -> list[Ref]:
 )  # fmt: skip
 @of_each_backup
 def backup_is_real(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
-    """The newest backup of the source saved a snapshot. VolSync also reports success for an empty backup."""
+    """The newest backup on K3s saved a snapshot. VolSync also reports success for an empty backup."""
     status = value_at(source, "status") or {}
     backup = context.changes.get(f"safety-backup:source/{ref.name}")
     tag = (backup.after or {}).get("spec.trigger.manual") if backup is not None else None
@@ -166,7 +166,7 @@ def volsync_is_idle(context: Context, ref: Ref, source: Mapping[str, Any]) -> Ch
 @check(data=WITH_DATA, scenario="repository-shared", sources="facts/volsync#one-writer-per-repository")
 @of_each_backup
 def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
-    """On neither cluster does another ReplicationSource of its namespace write to the app's repository: each would prune the other."""
+    """No other ReplicationSource in the app's namespace, on either cluster, writes to the app's repository: each would prune the other."""
     if not uses_restic(source):
         return skip(_OTHER_MOVER)
     repository = _repository(context, "source", ref.namespace, value_at(source, SECRET_FIELD))
@@ -185,7 +185,7 @@ def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any])
     return ok(f"only {ref.name} writes to the repository", **values)
 
 
-_OWN_REPOSITORY = FileEdit("commit for the target, with another path for each cluster and claim", "RESTIC_REPOSITORY: /repository/NAME-talos")
+_OWN_REPOSITORY = FileEdit("commit for Talos, with a different path for each cluster and PVC", "RESTIC_REPOSITORY: /repository/NAME-talos")
 
 
 def _repository(context: Context, side: str, namespace: str, secret: str | None) -> str | None:
@@ -202,21 +202,21 @@ def _repository(context: Context, side: str, namespace: str, secret: str | None)
     sources="facts/volsync#one-writer-per-repository, facts/volsync#first-sync",
 )
 def target_repository_is_its_own(context: Context) -> CheckResult:
-    """On the target each app has its own backup repository. In a shared one, the first backup deletes the last one of the source."""
+    """On Talos, each app has its own backup repository. In a shared one, the first backup deletes the last one from K3s."""
     if not context.has_target:
-        return skip("the target does not exist yet, so it backs up nothing", cluster="target")
+        return skip("the Talos cluster does not exist yet, so it backs up nothing", cluster="target")
     pairs = list(_pairs(context))
     same = [name for name, source, target in pairs if source == target]
     values = {"value": len(same), "threshold": 0, "cluster": "both"}
     if same:
-        return block(f"these backups on the target would write to the source's repository: {', '.join(same)}", _OWN_REPOSITORY, **values)
+        return block(f"these backups on Talos would write to the same repository as K3s: {', '.join(same)}", _OWN_REPOSITORY, **values)
     own = _backups(context, "source") if context.inventory is not None else ()
     of_restic = {f"{ref.namespace}/{ref.name}" for ref in own if (source := context.get(ref).object) is None or uses_restic(source)}
     missing = sorted(of_restic - {name for name, *_ in pairs})
     if missing:
-        return unknown(f"the target has no Secret that names the repository of {', '.join(missing)}", _OWN_REPOSITORY, cluster="target")
-    counted = text.count(len(pairs), "backup on the target has its own repository", "backups on the target have their own repositories")
-    return ok(counted if pairs else "no backup is configured on the target yet", **values)
+        return unknown(f"Talos has no Secret that names the repository of {', '.join(missing)}", _OWN_REPOSITORY, cluster="target")
+    counted = text.count(len(pairs), "backup on Talos has its own repository", "backups on Talos have their own repositories")
+    return ok(counted if pairs else "no backup is configured on Talos yet", **values)
 
 
 def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
@@ -244,7 +244,7 @@ def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
     sources="facts/volsync#first-sync, facts/volsync#success-without-data",
 )
 def target_backup_is_real(context: Context) -> CheckResult:
-    """The first backup of each claim on the target finished and saved a snapshot."""
+    """The first backup of each PVC on Talos finished and saved a snapshot."""
     results = (_target_is_real(context, ref) for ref in _backups(context, "target"))
     return first_problem(results, none=warn("the app has no ReplicationSource", value="none", cluster="target"))
 
@@ -253,13 +253,13 @@ def _target_is_real(context: Context, ref: Ref) -> CheckResult:
     watch = Ref("target", "ReplicationSource", ref.namespace, "")
     source = context.get(ref).object
     if source is None:
-        return not_yet(f"ReplicationSource {ref.name} is not on the target", watch=watch, waits_for="it to be created", cluster="target")
+        return not_yet(f"ReplicationSource {ref.name} is not on Talos", watch=watch, waits_for="it to be created", cluster="target")
     status = value_at(source, "status") or {}
     if not status.get("lastSyncTime") or not is_idle(source)[0]:
         job = Ref("target", "Job", *mover_of(f"{ref.namespace}/{ref.name}"))
         problem, fix = explain(context, job, [pod for pod in context.list("target", "Pod", ref.namespace) if owner_of(pod) == ("Job", job.name)])
-        what = f"the mover {job.name} has not finished: {problem}" if problem else "the first backup on the target is running"
-        return not_yet(what, watch, "the target's first backup", cluster="target", **{RETRY_AFTER: 10.0}).changed(fix=fix)
+        what = f"the mover {job.name} has not finished: {problem}" if problem else "the first backup on Talos is running"
+        return not_yet(what, watch, "the first backup on Talos", cluster="target", **{RETRY_AFTER: 10.0}).changed(fix=fix)
     return _saved(source, "target", new=True)
 
 
@@ -271,10 +271,10 @@ def _target_is_real(context: Context, ref: Ref) -> CheckResult:
     settled_by=("commit",),
 )
 def backups_can_continue(context: Context) -> CheckResult:
-    """Talos has the classes that each ReplicationSource of the app names, and storage that can do its `copyMethod`."""
+    """Talos has the StorageClasses and VolumeSnapshotClasses that the app's ReplicationSources name, and storage that supports their `copyMethod`."""
     sources = ((ref, context.get(ref).object) for ref in _backups(context, "source"))
     results = (result for ref, source in sources if source is not None for result in _obstacles(context, ref, source))
-    return worst_of(results, ok("no backup needs what Talos is known to lack")).changed(values={"cluster": "both"})
+    return worst_of(results, ok("no backup needs anything that Talos is known to lack")).changed(values={"cluster": "both"})
 
 
 def _names_of(context: Context, side: str, kind: str) -> list[str] | None:
@@ -288,11 +288,11 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
     if not uses_restic(source):
         yield warn(f"{name} does not use restic, so its backups are not checked. After the switchover, Talos writes to the same destination")
     elif release := ObjectMeta(source).annotations.get("meta.helm.sh/release-name"):
-        what = f"Helm release {release} gives {name} the repository of K3s again with its first upgrade on Talos"
-        fix = "on K3s, switch the backup off in the values of the chart, and define the same ReplicationSource and its Secret beside the release"
+        what = f"Helm release {release} points {name} back to the K3s backup repository at its first upgrade on Talos"
+        fix = "on K3s, switch the backup off in the chart's values, and define the same ReplicationSource and its Secret outside the release"
         is_upgraded = deployer_of(source, RELEASE) and is_deployed_by_flux(context)
         if is_upgraded:
-            yield block(f"{what}, which Flux makes at the commit", fix)
+            yield block(f"{what}, which Flux runs at the commit", fix)
         else:
             yield report(context, "backup-repository", [f"{ref.namespace}/{ref.name}"], what, fix)
     if not context.has_target:
@@ -303,9 +303,9 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
     kinds |= {"volumeSnapshotClassName": "VolumeSnapshotClass.snapshot.storage.k8s.io"} if method == "Snapshot" else {}
     for field in (field for field, kind in kinds.items() if mover.get(field) and mover[field] in (_names_of(context, "source", kind) or ())):
         if (of_talos := _names_of(context, "target", kinds[field])) is None:
-            yield warn(f"{name} needs the class {mover[field]} on Talos, where `migrate` may not list {kinds[field]}", "check that Talos has it")
+            yield warn(f"{name} needs the {field} {mover[field]} on Talos, where `migrate` may not list {kinds[field]}", "check that Talos has it")
         elif mover[field] not in of_talos and not task_for_class(context, kinds[field], mover[field]):
-            yield block(f"{name} has the {field} {mover[field]}, which Talos lacks", "create that class on Talos, or remove the field on K3s")
+            yield block(f"{name} has the {field} {mover[field]}, which Talos lacks", "create it on Talos, or remove the field on K3s")
     for volume in (
         volume for volume in inventory.copied if CLASS in kinds and (volume.namespace, volume.claim) == (ref.namespace, spec["sourcePVC"])
     ):
@@ -313,4 +313,4 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
         provisioner = value_at(classes.get(chosen) or next(filter(is_default_class, classes.values()), None), "provisioner") or ""
         if "/" in provisioner:  # the name of a CSI driver has no slash
             fix = "set `copyMethod: Direct` on K3s, or give the volume another `storage-class` in phases/apps.yaml"
-            yield block(f"{name} has the copyMethod {method}, which {provisioner} on Talos cannot do", fix)
+            yield block(f"{name} has the copyMethod {method}, which {provisioner} on Talos does not support", fix)

@@ -163,7 +163,7 @@ def _refuse_mounted_claims_without_a_volume(app: App, mounted: Sequence[ObjectKe
             *lines_to_leave(context.plan, {"objects": objects}),
             Fix("then", "migrate init --replan"),
         ]
-        refuse(app, f"claim {claim.namespace}/{claim.name} is Pending, not Bound", fix, check="claim-is-bound")
+        refuse(app, f"PVC {claim.namespace}/{claim.name} is Pending, not Bound", fix, check="claim-is-bound")
 
 
 def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, copies: bool) -> Volume:
@@ -172,7 +172,7 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
     if there is None or value_at(there, "status.phase") != "Bound":
         problem = "does not exist" if there is None else f"is {value_at(there, 'status.phase')}, not Bound"
         fix = "" if there is None else Fix("if no Pod of the app needs it", f"phases/apps.yaml: leave-behind: [{claim}]")
-        refuse(app, f"claim {name} {problem}", fix, check="claim-is-bound")
+        refuse(app, f"PVC {name} {problem}", fix, check="claim-is-bound")
     found = volume_of(assignment, claim)
     settings = app.volumes.get(name, VolumeSettings())
     way = ways.planned(found, copies=copies, stated=settings.way)
@@ -180,13 +180,13 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
         _refuse_wrong_copy(app, name, found, copies=copies, is_stated=bool(settings.way))
         _refuse_copy_for_several_apps(app, claim, assignment)
         if is_for_one_pod(there):
-            fix = "bind its volume to a ReadWriteOnce claim of the same name: docs/reference/volumes.md#access-modes"
-            refuse(app, f"claim {name} is ReadWriteOncePod, so no Pod can copy it while the app runs", fix)
+            fix = "bind its PV to a ReadWriteOnce PVC of the same name: docs/reference/volumes.md#access-modes"
+            refuse(app, f"PVC {name} is ReadWriteOncePod, so no Pod can copy it while the app runs", fix)
     elif way not in (DISK, way_without_copy(found)):
         fix = FileEdit(to_copy=f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}")
-        refuse(app, f"claim {name} is on {storage_of(found)}, so its way cannot be {way}", fix)
+        refuse(app, f"PVC {name} is on {storage_of(found)}, so its way cannot be {way}", fix)
     elif settings.storage_class or settings.size:
-        refuse(app, f"claim {name} is not copied, so it keeps its storage class and its size", "remove them from `volumes` in phases/apps.yaml")
+        refuse(app, f"PVC {name} is not copied, so it keeps its StorageClass and its size", "remove them from `volumes` in phases/apps.yaml")
     csi = value_at(found, "spec.csi") or {}
     pool, image = rbd_image_of(found) if way == REBIND else ("", "")
     volume = Volume(
@@ -211,9 +211,9 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
 def _refuse_wrong_copy(app: App, claim: str, volume: Mapping[str, Any], *, copies: bool, is_stated: bool) -> None:
     if not copies:
         why = "the plan copies it" if is_stated else f"Talos cannot use its volume on {storage_of(volume)}"
-        refuse(app, f"claim {claim} needs a method that copies: {why}", FileEdit(to_copy="phases/apps.yaml: method: copy"), check="claim-is-bound")
+        refuse(app, f"PVC {claim} needs a method that copies: {why}", FileEdit(to_copy="phases/apps.yaml: method: copy"), check="claim-is-bound")
     if value_at(volume, "spec.volumeMode") == "Block":
-        refuse(app, f"claim {claim} is a block device, and only files can be copied", check="claim-is-bound")
+        refuse(app, f"PVC {claim} is a block device, and only files can be copied", check="claim-is-bound")
 
 
 def _refuse_separated_claims(app: App, volumes: Sequence[Volume], assignment: Assignment, ways: Ways, plan: Plan) -> None:
@@ -229,8 +229,8 @@ def _refuse_copy_for_several_apps(app: App, claim: ObjectKey, assignment: Assign
     users = (assignment.apps[name] for name in assignment.places[claim].apps if name != app.name)
     for other in users:
         if any(claim in assignment.companions_of(workload) for workload in other.workloads):
-            what = f"claim {claim.namespace}/{claim.name} cannot be copied, because app {other.name} mounts it too"
-            refuse(app, what, "make one app of both with `select` in phases/apps.yaml")
+            what = f"PVC {claim.namespace}/{claim.name} cannot be copied, because app {other.name} mounts it too"
+            refuse(app, what, "combine both into one app with `select` in phases/apps.yaml")
 
 
 def _refuse_copy_of_nothing(app: App, volumes: Sequence[Volume]) -> None:
@@ -245,8 +245,8 @@ def _refuse_shared_namesakes(app: App, volumes: Sequence[Volume], assignment: As
     """Apps share a step by its name, and the other app would have the shorter one."""
     for volume in volumes:
         if volume.qualified and ObjectKey(CLAIM, volume.namespace, volume.claim) in assignment.apps[app.name].shared:
-            what = f"it has several claims named {volume.claim}, and shares the one in {volume.namespace} with another app"
-            refuse(app, what, "make one app of both with `select` in phases/apps.yaml")
+            what = f"it has several PVCs named {volume.claim}, and shares the one in {volume.namespace} with another app"
+            refuse(app, what, "combine both into one app with `select` in phases/apps.yaml")
 
 
 def _refuse_unused_settings(app: App, volumes: Sequence[Volume]) -> None:

@@ -117,7 +117,7 @@ _RESERVE = 1.5  # of the limit that a refusal proposes: one measurement is not e
 
 @check(scenario="copy-too-slow", when="moving", sources="facts/kubernetes#downward-api")
 def downtime_fits_the_limit(context: Context) -> CheckResult:
-    """The Pods of the copy are ready, and their latest pass, a checkpoint of CloudNativePG and the app's stop and start fit into the limit."""
+    """The copy Pods are ready, and their latest pass, a CloudNativePG checkpoint and the app's stop and start fit into the downtime limit."""
     inventory, passes = inventory_of(context), []
     for volume in inventory.copied:
         if why := copies_of(context).why_lost(Pass(volume.namespace, volume.claim, "source", TIMED)):
@@ -176,7 +176,7 @@ def _with_estimate(context: Context, result: CheckResult, parts: Sequence[Part])
     reads=("source",), real_case="test_starts.py::test_slow_app_moves_and_returns", sources="facts/kubernetes#terminating-pods", settled_by=("time",)
 )
 def start_fits_the_limit(context: Context) -> CheckResult:
-    """The start of the app on K3s fits into the limit. It is recorded, so that a move and a rollback wait long enough for the Pods."""
+    """The app's startup time on K3s fits into the downtime limit. It is recorded, so that a move and a rollback wait long enough for the Pods."""
     pods = pods_of(context, "source")
     start, grace = _start_of_app(context, pods), max(map(grace_period, pods), default=0)
     result = against_limit(context, start or 0.0, _started(start))
@@ -253,5 +253,5 @@ def against_limit(context: Context, total: float, parts: str) -> CheckResult:
 def _started(seconds: float | None) -> str:
     """Kubernetes records whole seconds."""
     if seconds is None:
-        return "the start of the app is not known"
+        return "the app's startup time is not known"
     return f"the app started in {duration(seconds) if seconds else 'less than 1s'}"

@@ -82,9 +82,9 @@ def _quiet(context: Context, side: Side) -> CheckResult:
     sources="facts/kubernetes#terminating-pods, facts/kubernetes#detaching-volumes",
 )
 def source_is_quiet(context: Context) -> CheckResult:
-    """The app has no Pod on the source, not even a Terminating one, its volume is detached, and no other Pod mounts its folders."""
+    """The app has no Pod on K3s, not even a Terminating one, its volume is detached, and no other Pod mounts its directories."""
     if others := list(pods_in_folders(context, inventory_of(context))):
-        return block("; ".join(others), "end them, because Talos would lack what they write", value=len(others), threshold=0, cluster="source")
+        return block("; ".join(others), "stop them, because Talos would lack what they write", value=len(others), threshold=0, cluster="source")
     return allow_silent_node(context, _quiet(context, "source"))
 
 
@@ -97,7 +97,7 @@ def source_is_quiet(context: Context) -> CheckResult:
     sources="facts/kubernetes#silent-nodes, facts/kubernetes#volumes-in-use",
 )
 def node_is_responsive(context: Context) -> CheckResult:
-    """The source's node reported its Lease or its volumes after the app's last Pod ended, so no frozen process can continue to write."""
+    """The K3s node reported its Lease or its volumes after the app's last Pod ended, so no frozen process can continue to write."""
     return allow_silent_node(context, nodes_responded(context, "source"))
 
 
@@ -110,7 +110,7 @@ def node_is_responsive(context: Context) -> CheckResult:
     sources="facts/kubernetes#terminating-pods, facts/kubernetes#detaching-volumes",
 )
 def target_is_quiet(context: Context) -> CheckResult:
-    """The app has no Pod on the target, not even a Terminating one, and its volume is detached."""
+    """The app has no Pod on Talos, not even a Terminating one, and its volume is detached."""
     return _quiet(context, "target")
 
 
@@ -123,7 +123,7 @@ def target_is_quiet(context: Context) -> CheckResult:
     sources="facts/kubernetes#silent-nodes, facts/kubernetes#volumes-in-use",
 )
 def target_node_is_responsive(context: Context) -> CheckResult:
-    """The target's node reported its Lease or its volumes after the app's last Pod ended."""
+    """The Talos node reported its Lease or its volumes after the app's last Pod ended."""
     return nodes_responded(context, "target")
 
 
@@ -136,7 +136,7 @@ def target_node_is_responsive(context: Context) -> CheckResult:
     sources="facts/kubernetes#terminating-pods, facts/kubernetes#silent-nodes",
 )
 def source_pods_have_ended(context: Context) -> CheckResult:
-    """No Pod on the source is Terminating, and the nodes of ended Pods respond, so a scale-up cannot start a second writer."""
+    """No Pod on K3s is Terminating, and the nodes of ended Pods respond, so a scale-up cannot start a second writer."""
     pods = app_pods(context, "source")
     ending = [str(pod["metadata"]["name"]) for pod in pods if "deletionTimestamp" in pod["metadata"]]
     record_nodes(context, "source", pods)
@@ -145,9 +145,9 @@ def source_pods_have_ended(context: Context) -> CheckResult:
         result = not_yet(f"{', '.join(ending)} has not ended yet", watch, "Pods to end", value=len(ending), threshold=0, cluster="source")
         return with_known_end(result, pods, context, waits=True)
     if pods:
-        return ok(f"{count(len(pods), 'Pod runs', 'Pods run')} on the source, none is Terminating", value=0, threshold=0, cluster="source")
+        return ok(f"{count(len(pods), 'Pod runs', 'Pods run')} on K3s, none is Terminating", value=0, threshold=0, cluster="source")
     if not any(name.startswith(("scale-to-0:source/", "suspend:source/")) for name in context.changes):
-        return ok("the source was not stopped by this move", value=0, threshold=0, cluster="source")
+        return ok("this move did not stop the app on K3s", value=0, threshold=0, cluster="source")
     return nodes_responded(context, "source")
 
 
@@ -157,7 +157,7 @@ def _watchers(context: Context) -> dict[str, list[str]]:
 
 @check(scenario="stray-watcher", when="moving", reads=("ceph",), timeout=60.0, sources="facts/ceph#watchers")
 def volume_has_no_writer(context: Context) -> CheckResult:
-    """No client has the app's image open for writing, except for Pods that this move has already started on the target."""
+    """No client has the app's image open for writing, except for Pods that this move has already started on Talos."""
     volumes, watchers = inventory_of(context).images, _watchers(context)
     open_images = {volume.image: others for volume in volumes if (others := _other_clients(context, volume, watchers[volume.image]))}
     values: dict[str, Any] = {"value": sum(map(len, open_images.values())), "threshold": 0, "cluster": "ceph"}
@@ -184,7 +184,7 @@ def _other_clients(context: Context, volume: Volume, clients: Sequence[str]) -> 
     sources="facts/ceph#frozen-writers",
 )
 def writer_is_known(context: Context) -> CheckResult:
-    """Exactly one client on the source's node has the image open. Its address is recorded while the app runs."""
+    """Exactly one client on the K3s node has the image open. Its IP address is recorded while the app runs."""
     return _one_writer(context, "source")
 
 
@@ -197,7 +197,7 @@ def writer_is_known(context: Context) -> CheckResult:
     sources="facts/ceph#watchers",
 )
 def single_writer(context: Context) -> CheckResult:
-    """Exactly one client has the image open, on the node of the target's Pod."""
+    """Exactly one client has the image open, on the node of the Pod on Talos."""
     return _one_writer(context, "target")
 
 
@@ -210,7 +210,7 @@ def single_writer(context: Context) -> CheckResult:
     sources="facts/ceph#watchers",
 )
 def source_has_single_writer(context: Context) -> CheckResult:
-    """Exactly one client has the image open, on the node of the source's Pod."""
+    """Exactly one client has the image open, on the node of the Pod on K3s."""
     return _one_writer(context, "source")
 
 
@@ -233,7 +233,7 @@ def _one_writer(context: Context, side: str) -> CheckResult:
         if clients[0].partition(":")[0] not in _addresses(context, side, pods):
             where = ", ".join(nodes)
             return not_yet(
-                f"{image} is open on {clients[0]}, which is not an address of {where}", waits_for="the image to be opened by its own node", **values
+                f"{image} is open on {clients[0]}, which is not an IP of {where}", waits_for="the image to be opened by its own node", **values
             )
         addresses[image] = clients[0]
     message = f"only {', '.join(nodes)} has the RBD image open" if nodes else "no Pod runs, and no client has the RBD image open"
@@ -265,7 +265,7 @@ def folders_have_no_other_writers(context: Context) -> CheckResult:
     """No other workload of either cluster can write to the app's shares, unless the plan allows it. Others may read them."""
     inventory = inventory_of(context)
     if not inventory.shares:
-        return skip("the app writes to no NFS folder", cluster="both")
+        return skip("the app does not write to any NFS directory", cluster="both")
     users = list(_other_users(context))
     contested = sorted({share for _, share, writes in users if writes and share not in inventory.concurrent_shares})
     writers = sorted({name for name, share, writes in users if writes and share in contested})
@@ -273,7 +273,7 @@ def folders_have_no_other_writers(context: Context) -> CheckResult:
     values = {"value": len(writers), "threshold": 0, "cluster": "both"}
     if writers:
         fix: Fixes = [
-            "add them to the members of the app, wait until their Pods have ended, or mount the folder there with readOnly: true",
+            "add them to the members of the app, wait until their Pods have ended, or mount the directory there with readOnly: true",
             Fix("if they may write side by side", f"phases/apps.yaml: concurrent-shares: [{', '.join(contested)}]"),
         ]
         return block(f"{', '.join(writers)} can also write to {', '.join(contested)}", fix, **values)

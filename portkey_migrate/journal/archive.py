@@ -68,7 +68,7 @@ class Archive:
             known = {field.name: values[field.name] for field in fields(Manifest) if field.name in values}
             manifest = Manifest(**{**known, "position": tuple(values["position"])})
         except (tarfile.TarError, EOFError, OSError, KeyError, TypeError, ValueError):
-            raise CopyRefused(f"{name} is not a copy of a journal", why="`migrate state backup` has not written it") from None
+            raise CopyRefused(f"{name} is not a copy of a journal", why="`migrate state backup` did not write it") from None
         if outside := next((path for path in files if path.startswith("/") or ".." in PurePosixPath(path).parts), ""):
-            raise CopyRefused(f"{name} is not a copy of a journal", why=f"It has a file outside of its folders: {outside!a}")
+            raise CopyRefused(f"{name} is not a copy of a journal", why=f"It has a file outside of its directories: {outside!a}")
         return cls(manifest, files)

@@ -68,7 +68,7 @@ def expected_downtimes(
 
 def interruption(transition: Transition, now: datetime) -> CheckRecord:
     """The record of a command that finds its app down."""
-    result = ok("an earlier command has begun this downtime")
+    result = ok("an earlier command began this downtime")
     return CheckRecord(transition.subject, "downtime-was-interrupted", result, now, transition.id, data={"effect": INTERRUPTED})
 
 

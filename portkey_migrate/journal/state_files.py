@@ -44,7 +44,7 @@ def refuse_linked_folder(folder: Path) -> None:
     home = max((n for n, parent in enumerate(parents) if (parent / "phases").is_dir()), default=0)
     for path in (folder, *parents[:home]):
         if path.is_symlink():
-            raise UnsafeFile(f"{path} is a symbolic link", why="links in a repository are not followed; --state names another folder")
+            raise UnsafeFile(f"{path} is a symbolic link", why="links in a repository are not followed; --state names another directory")
 
 
 def is_there(path: Path) -> bool:

@@ -29,7 +29,7 @@ class RecordedTrial(NamedTuple):
         """The rest of a sentence about the trial."""
         if self.result is not None:
             return self.result.summary
-        return "could not run" if self.obstacle else "has not come to its end"
+        return "could not run" if self.obstacle else "has not finished"
 
     @property
     def failure(self) -> TrialResult | None:

@@ -66,7 +66,7 @@ class K3s(NamedTuple):
 
     @property
     def end(self) -> str:
-        return f"K3s has ended with {self.last.name}" if self.last else ""
+        return f"K3s was decommissioned with {self.last.name}" if self.last else ""
 
 
 def way_back(app: Subject, records: Sequence[CheckRecord], k3s: K3s, *, is_closed: bool) -> WayBack:

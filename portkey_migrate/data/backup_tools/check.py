@@ -32,7 +32,7 @@ from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _NONE_FOUND = f"no backup by {ANY_TOOL} was found"
-_BACK_UP = FileEdit("back up its data, because a move does not replace that: docs/reference/volumes.md#backups")
+_BACK_UP = FileEdit("back up its data, because a move does not replace a backup: docs/reference/volumes.md#backups")
 
 
 @check(
@@ -73,7 +73,7 @@ def _before_conversion(context: Context, node: Node) -> CheckResult:
     coverages = [] if node.new is not None else map(scheduled_coverage_by, _replication_sources(context))
     scheduled = [coverage for coverage in coverages if any(coverage.schedules) and coverage.claim in used and coverage.last]
     if not scheduled:
-        return skip("no PVC of K3s needs a backup of VolSync for this", cluster="source")
+        return skip("no PVC on K3s needs a VolSync backup for this", cluster="source")
     if overdue := [coverage for coverage in scheduled if not coverage.is_fresh(context.now())]:
         ages = (f"{coverage.claim} {_values(context, coverage)['value']}{_failing(coverage)}" for coverage in overdue)
         what = f"VolSync's last backup is too old: {listed(list(ages))}"
@@ -101,7 +101,7 @@ def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
     values = _values(context, coverage)
     fix = _look_at_movers(context, ref.namespace)
     if value_at(source, "spec.paused"):
-        return block(f"ReplicationSource {ref.name} is paused, so it would not make the backup of the move", "remove `paused` from it", **values)
+        return block(f"ReplicationSource {ref.name} is paused, so it would not run the move's backup", "remove `paused` from it", **values)
     if coverage.last is None:
         return block(f"no backup has finished yet{_failing(coverage)}", fix, **values)
     if coverage.is_fresh(context.now()):
@@ -147,7 +147,7 @@ def _judge(context: Context, coverage: Coverage) -> CheckResult:
     what += _failing(coverage) + (f": {hide(coverage.problem)}" if coverage.problem else "")
     if not coverage.command:
         return warn(what, _BACK_UP, **values)
-    fix = [Fix(f"{'correct that, ' if coverage.problem else ''}make a backup, and wait for its end:"), *_lines(context, coverage.command)]
+    fix = [Fix(f"{'correct that, ' if coverage.problem else ''}make a backup, and wait for it to finish:"), *_lines(context, coverage.command)]
     if coverage.is_overdue(context.now(), zone):
         return report(context, "backup", [coverage.claim], what, fix, **values)
     return warn(what, fix, **values)

@@ -60,7 +60,7 @@ def _of_volume(claim: str, volume: Object, backups: Sequence[Object], cluster: C
     if not jobs:
         return Coverage("Longhorn", claim, last, problem="no RecurringJob backs it up" if last else "")
     if value_at(volume, "status.state") == "detached":
-        return Coverage("Longhorn", claim, last, problem="its volume is detached, and by default Longhorn skips those")
+        return Coverage("Longhorn", claim, last, problem="its volume is detached, and by default Longhorn skips detached volumes")
     first = min(jobs, key=_created)
     problem = _problem(volume, backups, cluster)
     return Coverage(

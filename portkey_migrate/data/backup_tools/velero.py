@@ -55,7 +55,7 @@ class _Run(NamedTuple):
         status = self.backup.get("status") or {}
         messages = [value_at(upload, "status.message") for upload in self.uploads.get(uid, ())]
         reasons = filter(None, (*messages, status.get("failureReason"), *(status.get("validationErrors") or ())))
-        reason = next(reasons, "it has no files of the claim")
+        reason = next(reasons, "it contains no files from the PVC")
         return f"{self.title} is {status.get('phase') or 'New'}: {reason}"
 
 
@@ -91,7 +91,7 @@ def _of_claim(claim: Object, runs: Sequence[_Run], schedules: Sequence[Object]) 
     last = max(filter(None, (time_at(upload, "status.completionTimestamp") for upload in saved)), default=None)
     own = [schedule for schedule in schedules if _includes(schedule, uid, runs)]
     if not own:
-        return Coverage("Velero", name_of(claim), last, problem=tried[-1].problem(uid) or "no Schedule of Velero includes it now")
+        return Coverage("Velero", name_of(claim), last, problem=tried[-1].problem(uid) or "no Velero Schedule includes it now")
     scheduled = [run for run in runs if any(map(run.is_of, own))]
     metadata = own[0]["metadata"]
     return Coverage(

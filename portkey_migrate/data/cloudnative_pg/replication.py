@@ -270,18 +270,18 @@ def _sides(context: Context) -> tuple[str, str]:
 
 @check(real_case=_CASE, timeout=20.0, sources=_FACTS)
 def only_the_sender_takes_writes(context: Context) -> CheckResult:
-    """Before a cluster of CloudNativePG is emptied: it has no Pod that takes writes, and the one on the other side has."""
+    """A CloudNativePG cluster that is about to be emptied has no Pod that accepts writes, and the cluster on the other side has one."""
     (sender, receiver), results = _sides(context), []
     for cluster in inventory_of(context).replicated:
         if context.pods(cluster.ref(receiver)):
             return block(f"{cluster.ref(receiver)} is running, so it may have newer data than the {sender}")
         results.append(postgres.takes_writes(context, cluster.ref(sender)))
-    return first_problem(results, ok("the app has no cluster of CloudNativePG"))
+    return first_problem(results, ok("the app has no CloudNativePG cluster"))
 
 
 @check(real_case=_CASE, timeout=30.0, sources=_FACTS)
 def replicas_follow(context: Context) -> CheckResult:
-    """Each replica of CloudNativePG is connected and close behind, so that the downtime does not wait for it."""
+    """Each CloudNativePG replica is connected and has little lag, so that it does not prolong the downtime."""
     sender, receiver = _sides(context)
     clusters = (cluster for cluster in inventory_of(context).replicated if postgres.is_replica(context.get(cluster.ref(receiver)).object))
     sending = (cluster for cluster in clusters if not postgres.is_fenced(context.get(cluster.ref(sender)).object))

@@ -43,7 +43,7 @@ class RoomTrial:
             self.remove("ended")
         if free < size + _LOG:
             lack = f"a new volume on the {self._cluster.system} has {free / MIB:,.0f} MiB free, and {self._cluster.name} needs"
-            remedy = "Free room on its storage, or raise `spec.storage.size` there. No data was deleted"
+            remedy = "Free some disk space on its storage, or raise `spec.storage.size` there. No data was deleted"
             raise SendRefused(0, "NoRoom", f"{lack} {(size + _LOG) / MIB:,.0f} MiB. {remedy}")
 
     def _gets_new_volume(self, claim: Object) -> bool:
@@ -63,7 +63,7 @@ class RoomTrial:
             blocks, block_size = map(int, (value_at(state, "terminated.message") or "").split())
             return blocks * block_size
         why = failure_of_pod(pod).text or f"has not run: {why_it_waits(self._system, self._pod)}"
-        raise SendRefused(0, "NoRoom", f"the Pod that tries a new volume on the {self._pod.system} {why.rstrip('.')}. No data was deleted")
+        raise SendRefused(0, "NoRoom", f"the Pod that tests a new volume on the {self._pod.system} {why.rstrip('.')}. No data was deleted")
 
     def remove(self, name: str) -> None:
         """The claim ends with its Pod. A class with the policy Retain would keep the volume."""

@@ -124,7 +124,7 @@ class PostgresClusters(HelperPods, System):
             self._patch(cluster, lambda _: {"status": None}, token)
             return not value_at(system.read(cluster).object, "status")
 
-        self.wait_for(is_empty, f"{cluster} still has Pods or claims")
+        self.wait_for(is_empty, f"{cluster} still has Pods or PVCs")
 
     def _own_services(self, cluster: Ref, token: str) -> None:
         """Callers that have moved before have got these Services. The operator stops at one that its cluster does not own."""
@@ -219,7 +219,7 @@ class PostgresClusters(HelperPods, System):
 def _promotion(cluster: Object, *, admits_clients: bool) -> Fields:
     """With its own settings and no data, the operator would create an empty database, and the app would start on it."""
     if postgres.lacks_data(cluster):
-        kept = "Its earlier volumes are Released: see docs/reference/databases.md#cloudnativepg"
+        kept = "Its earlier PVs are Released: see docs/reference/databases.md#cloudnativepg"
         raise SendRefused(0, "NoData", f"the first copy of {cluster['metadata']['name']} was not completed. {kept}")
     return postgres.as_primary(cluster, admits_clients=admits_clients) if postgres.is_replica(cluster) else {}
 

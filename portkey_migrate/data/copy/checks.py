@@ -22,20 +22,20 @@ _REMEDY = "let Pods on Talos reach all node ports of K3s (TCP 30000-32767 by def
 )
 def copy_back_can_connect(context: Context) -> CheckResult:
     """For each copied volume, the Pod on Talos has reached the one on K3s through a node port, as a rollback would have to."""
-    return worst_of(_problems(context), ok("Pods on Talos reach a node port of K3s", cluster="both"))
+    return worst_of(_problems(context), ok("Pods on Talos reach a node port on K3s", cluster="both"))
 
 
 def _problems(context: Context) -> Iterator[CheckResult]:
     for volume in inventory_of(context).copied:
         result = context.results.get(f"copy-{AGAIN}:source/{volume.label}")
         if result is None or NO_RETURN not in result.values:  # the role of an earlier release cannot read the result of a pass
-            yield warn(f"it is not known whether a rollback could copy claim {volume.label} back", cluster="both")
+            yield warn(f"it is not known whether a rollback could copy PVC {volume.label} back", cluster="both")
         elif problem := result.values[NO_RETURN]:
             service = Pass(volume.namespace, volume.claim, "source", AGAIN).return_service
             cause = f"Pods on Talos do not reach {service}"
             fix = _REMEDY
             if service is not None and not context.exists(service):
                 cause = "K3s refuses its Service"
-                fix = f"allow one more Service of type NodePort for each copied volume in namespace {volume.namespace} of K3s"
-            what = f"a rollback could not copy claim {volume.label} back, because {cause}: {problem}"
+                fix = f"allow one more Service of type NodePort for each copied volume in namespace {volume.namespace} on K3s"
+            what = f"a rollback could not copy PVC {volume.label} back, because {cause}: {problem}"
             yield report(context, "copy-back", [f"{volume.namespace}/{volume.claim}"], what, fix, cluster="both")

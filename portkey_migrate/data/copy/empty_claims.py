@@ -21,12 +21,12 @@ class MakeEmptyClaim(MakeClaim):
         ref = self.ref(context)
         if observed.object is not None and not value_at(observed.object, MADE_BY_FIELD):
             raise Blocked(
-                f"claim {ref.namespace}/{ref.name} exists on Talos, and the copy would replace its files",
+                f"PVC {ref.namespace}/{ref.name} exists on Talos, and the copy would replace its files",
                 why="`migrate` has not created it. Save what you need from it, then delete it",
             )
         original = context.get(Ref("source", ref.kind, ref.namespace, ref.name)).object
         if original is None:
-            raise Blocked(f"claim {ref.namespace}/{ref.name} is not on the source", check="claim-is-bound")
+            raise Blocked(f"PVC {ref.namespace}/{ref.name} is not on K3s", check="claim-is-bound")
         copied = context.inventory.copied if context.inventory is not None else ()
         volume = next(volume for volume in copied if (volume.namespace, volume.claim) == (ref.namespace, ref.name))
         # For local-path. To a `local` volume the kubelet would apply an `fsGroup` that the folder has never had.

@@ -39,21 +39,21 @@ class KeptFiles:
         """Why the app would see what a copy keeps now, or ""."""
         if self.named_claim:
             mounted = {volume.claim for volume in inventory_of(self.context).volumes if volume.namespace == self.claim.namespace}
-            return f"it mounts claim {self.named_claim}, which `keep-replaced-in` names" if self.named_claim in mounted else ""
+            return f"it mounts PVC {self.named_claim}, which `keep-replaced-in` names" if self.named_claim in mounted else ""
         side = self.claim.system
         return Store(kube_of(self.context, side), self.claim, folders_of_app(self.context, side), self.store_size).obstacle()
 
     def forecast(self, why: str) -> str:
         """The sentences for a question."""
         copy = "a rollback" if self.claim.system == "source" else "this move"
-        files = f"the old files that {copy} replaces or deletes in claim {self.claim.name} on {CLUSTERS[self.claim.system]}"
-        return f"Warning: the app will see {files}, and may serve or sync them. They get no claim of their own: {why.rstrip('.')}."
+        files = f"the old files that {copy} replaces or deletes in PVC {self.claim.name} on {CLUSTERS[self.claim.system]}"
+        return f"Warning: the app will see {files}, and may serve or sync them. They get no PVC of their own: {why.rstrip('.')}."
 
     def where(self, kept: Mapping[str, Any], what: str) -> str:
         """A sentence about one `kept` of the program."""
         claim, name = self._place_of(kept["folder"])
         amount = f"{count(kept['files'], 'file')}, {mebibytes(kept['bytes'])}"
-        place = f"claim {self.claim.namespace}/{claim} on {CLUSTERS[self.claim.system]}"
+        place = f"PVC {self.claim.namespace}/{claim} on {CLUSTERS[self.claim.system]}"
         if not name:
             return f"What {what} is kept in {place} ({amount} in all)"
         return f"What {what} ({amount}) is kept in {with_large_files(name)} of {place}"

@@ -44,7 +44,7 @@ def kept_place(need: str, named: str, store: str, unusable: Mapping[str, str], *
     wanted = wanted_claim(need, named, store)
     why = unusable.get(wanted) or (why_full if wanted == store else "")
     if why and need == REQUIRED:
-        raise SendRefused(0, NO_STORE, f"the files that the copy replaces get no claim of their own: {why}", limit=1200)
+        raise SendRefused(0, NO_STORE, f"the files that the copy replaces get no PVC of their own: {why}", limit=1200)
     keep_in = "" if why else wanted
     has_store = keep_in == store or (may_be_in_use and store not in unusable)
     return KeptPlace(keep_in, store if has_store else "", why)

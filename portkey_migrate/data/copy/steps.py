@@ -312,7 +312,7 @@ class CopyVolume(_OfPass):
     def _while_pending(self, status: Mapping[str, Any], context: Context) -> CheckResult | None:
         """None when all Pods of the pass that exist have started."""
         if self.sender in status["pending"] and self.is_missing(context):
-            return block(f"claim {self.namespace}/{self.claim} was deleted on the {self.sender}")
+            return block(f"PVC {self.namespace}/{self.claim} was deleted on the {self.sender}")
         pods = [pod for side in status["pending"] if (pod := pending_pod(context, self._pass.pod(side))) is not None]
         for pod in pods:
             if why := ClaimFailures.of(self._pass, context).give_up_claim(pod, context):
@@ -372,7 +372,7 @@ class CopyVolume(_OfPass):
         values = {"sha256": line.get("sha256") or "", **{name: line[name] for name in ("seconds", "witnesses") if name in line}}
         text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
         if "entries" in line:
-            text = f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
+            text = f"{line['entries']} files and directories, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
             values[_STORE_SIZE] = size_for(line["entries"], line["bytes"])
         if NO_RETURN in line:
             values[NO_RETURN] = line[NO_RETURN] and copies_of(context).for_display(self._pass.pod(self.sender), line[NO_RETURN])
@@ -412,8 +412,8 @@ class CopyVolume(_OfPass):
         if why := of_rollback.why_exposed():  # an automatic rollback asks nobody
             sentences.append(of_rollback.forecast(why))
         elif not of_rollback.named_claim and has_done_without_store(self._pass, context):
-            unless = "Unless that mounts, an automatic one takes up to a minute longer, and the app will see its old files."
-            sentences.append(f"Warning: the last rollback did without claim {store_of(of_rollback.claim).name}. {unless}")
+            unless = "Unless that PVC can be mounted, an automatic rollback takes up to a minute longer, and the app will see its old files."
+            sentences.append(f"Warning: the last rollback ran without PVC {store_of(of_rollback.claim).name}. {unless}")
         return {FOR_THE_QUESTION: " ".join(sentences)} if sentences else {}
 
     def is_missing(self, context: Context) -> bool:
@@ -429,7 +429,7 @@ class CopyVolume(_OfPass):
         sentences = [files.where(kept, what) for kept in places]
         if not places[-1]["folder"].startswith("/"):
             sentences.append("Warning: the app can read these files, and may serve or sync them")
-            sentences += [f"They got no claim of their own: {status['why_no_store'].rstrip('.')}"] if status["why_no_store"] else []
+            sentences += [f"They got no PVC of their own: {status['why_no_store'].rstrip('.')}"] if status["why_no_store"] else []
         if files.claim.system == "target":
             return ". ".join(sentences), ""
         command = " && ".join(files.deletion(kept["folder"], self._earlier_node(context)) for kept in places)
@@ -446,17 +446,17 @@ class CopyVolume(_OfPass):
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
         """What the operator can do about an error of the program."""
         if reason == NO_ROOM_TO_KEEP and self.copies_back:
-            other = "name another claim as `keep-replaced-in` of the app in phases/apps.yaml"
-            return f". Free some room on K3s, enlarge the claim for kept files, or {other}"
+            other = "name another PVC as `keep-replaced-in` of the app in phases/apps.yaml"
+            return f". Free some disk space on K3s, enlarge the PVC for kept files, or {other}"
         if reason == KEPT_IS_MISSING:
-            where = f". It was in claim {store_of(self._pass.written_claim).name}, or in the one that `keep-replaced-in` has named"
+            where = f". It was in PVC {store_of(self._pass.written_claim).name}, or in the one that `keep-replaced-in` named"
             where += "".join(f", and {why}" for why in ClaimFailures.of(self._pass, context).unusable.values())
-            way_out = f". If that is gone, delete the folder {WORK} of the volume, which then keeps a mix of old and new files"
+            way_out = f". If that is gone, delete the directory {WORK} in the volume, which then holds a mix of old and new files"
             return where if self.copies_back else where + way_out
         if reason in ("no-room", NO_ROOM_TO_KEEP):
             size = f"`volumes: {{{self.namespace}/{self.claim}: {{size: …}}}}` in phases/apps.yaml"
             enlarge = ". Enlarge the volume on K3s. On Longhorn, first lower its replicas to the number of nodes"
-            return enlarge if self.copies_back else f". Free some room on Talos, or give the copy another size: {size}"
+            return enlarge if self.copies_back else f". Free some disk space on Talos, or give the copy another size: {size}"
         if reason not in _CONFIRMATIONS:
             return ""
         # The volume can be a new one, and the files on the other side the last copy.

@@ -76,7 +76,7 @@ def _read_blocks(kept: BinaryIO, path: Path) -> EarlierFile:
     if positions:
         why = f"it is damaged or cut off after byte {end} of {length}; copy it from the volume again"
         raise Usage(f"--blocks {path} is incomplete", why=why, hint=_HELP)
-    why = "it is damaged, or not from a folder whose name ends with -blocks; the other kept files are whole, and need only be copied"
+    why = "it is damaged, or not from a directory whose name ends with -blocks; the other kept files are whole, and need only be copied"
     raise Usage(f"--blocks {path} has no kept blocks", why=why, hint=_HELP)
 
 

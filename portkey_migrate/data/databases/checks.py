@@ -74,7 +74,7 @@ def _try_login(context: Context, database: Database) -> CheckResult:
     except Unreachable as error:
         if KUBECTL.is_missing(error.why):
             return block(f"{place} cannot be read: {error.why}", "install kubectl on this computer", cluster="source")
-        return block(_with_reason(error), [login, Fix("or if it is no database", f"phases/apps.yaml: {entry} none}}")], cluster="source")
+        return block(_with_reason(error), [login, Fix("or if it is not a database", f"phases/apps.yaml: {entry} none}}")], cluster="source")
     if answer["scope"] != "all":
         return warn(f"in {place} only the databases of user {answer['user']} can be counted and dumped. All files move", login, cluster="source")
     return ok(f"{place} as {answer['user']}")
@@ -86,7 +86,7 @@ def _with_reason(error: Unreachable | Blocked) -> str:
 
 @check(scenario="database-not-answering", when="moving", reads=("source",), timeout=60.0, sources="facts/databases#counting-rows")
 def rows_are_counted(context: Context) -> CheckResult:
-    """The number of rows of each table is recorded before the app stops, and of what `count` in the plan names."""
+    """Before the app stops, the row count of each table is recorded, and so is the count of whatever `count` in the plan names."""
     try:
         rows = count_rows(context, "source")
     except (Unreachable, Blocked) as error:
@@ -103,7 +103,7 @@ def rows_are_counted(context: Context) -> CheckResult:
 
 @check(scenario="database-empty", when="moving", reads=("target",), timeout=300.0, sources="facts/databases#empty-volume")
 def database_is_complete(context: Context) -> CheckResult:
-    """The target has all tables of the source with their rows, and all of what `count` in the plan names.
+    """Talos has all the tables from K3s with their rows, and everything that `count` in the plan names.
 
     Applications delete some rows when they start, for example old sessions. So only a warning names a few tables that have fewer rows.
     """
@@ -117,14 +117,14 @@ def database_is_complete(context: Context) -> CheckResult:
     sources="facts/databases#empty-volume",
 )
 def source_has_its_rows(context: Context) -> CheckResult:
-    """After a move whose rows have not arrived on the target, the source still has them."""
+    """After a move whose rows have not arrived on Talos, K3s still has them."""
     arrived = context.results.get("database-is-complete")
     if COUNTED not in context.results or (arrived is not None and arrived.passes):
         return skip("there is no current count to compare with", cluster="source")
     result = _compare_rows(context, "source")
     if result.passes or (result.verdict == "not-yet" and context.seconds_since("the count on K3s") < _PATIENCE):
         return result
-    what = result.message if result.verdict == "block" else f"the rows on the source were not counted: {result.message}"
+    what = result.message if result.verdict == "block" else f"the rows on K3s were not counted: {result.message}"
     dumps = [f"{context.plan.database_dumps}/{change.ref.name}" for change in context.changes.values() if change.ref.kind == DUMP]
     remedy = f"restore them from {listed(dumps)}, which lacks what was written after it (docs/trouble/recovery.md)" if dumps else "restore a backup"
     return warn(f"{what}. If rows are missing, {remedy}", cluster="source", **{NEEDS_ACTION: f"Warning: {what}. If rows are missing, {remedy}."})
@@ -133,7 +133,7 @@ def source_has_its_rows(context: Context) -> CheckResult:
 def _compare_rows(context: Context, side: str) -> CheckResult:
     recorded = context.results.get(COUNTED)
     if recorded is None or "rows" not in recorded.values:
-        return unknown("the rows on the source were not counted", cluster=side)
+        return unknown("the rows on K3s were not counted", cluster=side)
     before: dict[str, int] = dict(recorded.values["rows"])
     try:
         now = as_counted(count_rows(context, side, timeout=_COLD_TIMEOUT), before)
@@ -153,7 +153,7 @@ def _compare_rows(context: Context, side: str) -> CheckResult:
     if lost:
         return block(f"the data on the {side} is not complete: {listed(differences, _SHOWN)}", **values)
     if fewer:
-        return warn(f"these have fewer rows than they had on the source: {listed(differences, _SHOWN)}", **values)
+        return warn(f"these have fewer rows than they had on K3s: {listed(differences, _SHOWN)}", **values)
     tables = [table for table in before if table not in named]
     rows_now, rows_before = (sum(rows[table] for table in tables) for rows in (now, before))
     parts = [f"{rows_now:,} rows in {count(len(tables), 'table')} (before: {rows_before:,})"] if tables else []

@@ -46,7 +46,7 @@ class DumpDatabase(Step):
 
     def _summary(self, file: Ref, context: Context) -> str:
         size = value_at(context.get(file).object, "bytes") or 0
-        return f"{mebibytes(size)} in {file.name}, in the folder that `database-dumps` names"
+        return f"{mebibytes(size)} in {file.name}, in the directory that `database-dumps` names"
 
 
 class TryDump(DumpDatabase):

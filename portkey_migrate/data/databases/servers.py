@@ -160,7 +160,7 @@ class Databases(System):
     def _path(self) -> Path:
         if self._folder is None:
             why = "add to phases/migration.yaml: database-dumps: ~/database-dumps"
-            raise Blocked("the plan has no folder for dumps of databases", why=why, hint="migrate lint")
+            raise Blocked("the plan has no directory for database dumps", why=why, hint="migrate lint")
         return self._folder
 
 

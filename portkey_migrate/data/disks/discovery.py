@@ -39,7 +39,7 @@ def with_disks(app: App, volumes: Sequence[Volume], assignment: Assignment, cont
     found = [_with_disk(app, volume, assignment, context) if volume.way == DISK else volume for volume in volumes]
     for disk in dict.fromkeys(volume.disk for volume in found if volume.disk and app.moves_alone):
         if others := sorted(set(_other_users(app, disk, found, assignment))):
-            fix = "in phases/apps.yaml, make one app of all its users with `select`, and give all volumes on it the way `disk`"
+            fix = "in phases/apps.yaml, combine all its users into one app with `select`, and give all volumes on it the way `disk`"
             refuse(app, f"{disk} would be taken from {listed(others)}", fix)
     return found
 
@@ -49,14 +49,14 @@ def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Contex
     bound, on_machines = assignment.objects.get(key) or {}, MachineData(assignment.index).on_machines()
     nodes = {volume.node} if volume.folder else {machine for data in on_machines if data.volume == volume.volume for machine in data.machines}
     if not (folder := volume.folder or local_path(bound)) or len(nodes) != 1:
-        refuse(app, f"claim {volume.namespace}/{volume.claim} is no folder of one machine, so its way cannot be {DISK}", _COPY_IT)
+        refuse(app, f"PVC {volume.namespace}/{volume.claim} is not a directory on a single node, so its way cannot be {DISK}", _COPY_IT)
     is_tracked = bound and (
         "argocd.argoproj.io/tracking-id" in ObjectMeta(bound).annotations or "argocd.argoproj.io/instance" in ObjectMeta(bound).labels
     )
     # A Kustomization on Talos leaves such a volume out.
     if bound and (is_tracked or deployers.release_of(key) or any(deployer.kind == "Application" for deployer in deployers.of(key))):
         fix = "take it out of the chart or the Application without deleting it, and remove their labels and annotations from it"
-        refuse(app, f"Helm or Argo CD would give PersistentVolume {volume.volume} the path of K3s again on Talos", fix)
+        refuse(app, f"Helm or Argo CD would reset PersistentVolume {volume.volume} on Talos to the path that it has on K3s", fix)
     (node,) = nodes
     address = address_of(assignment.objects.get(ObjectKey("Node", "", node)))
     target = _target(app, node, context) if app.moves_alone else (node, address)
@@ -75,7 +75,7 @@ def _target(app: App, node: str, context: Context) -> tuple[str, str]:
     names, possible = context.plan.node_names, sorted({*joined, *(name for name in context.plan.nodes if f"node/{name}" not in later)} - {node})
     if names.get(node) == node or (node not in names and len(possible) > 1):
         fix = FileEdit(to_copy=f"phases/migration.yaml: node-names: {{{node}: NODE}}, with one of {listed(possible)}")
-        refuse(app, f"the plan does not say to which machine of Talos the disk of {node} is carried", fix)
+        refuse(app, f"the plan does not say which Talos node gets the disk of {node}", fix)
     name = names.get(node) or "".join(possible)
     return name, joined.get(name, "")
 
@@ -99,7 +99,7 @@ def lasting_obstacles(place: Location, instead: str = _COPY_IT) -> Iterator[tupl
     if place.file_system not in FILE_SYSTEMS or not place.uuid:
         yield f"it is on {place.file_system}, and Talos finds only {' and '.join(FILE_SYSTEMS)} by a UUID", instead
     if place.device_type not in ("disk", "part", "loop") or place.root != "/":
-        yield f"{place.mount} is no whole disk or partition ({place.device_type if place.root == '/' else 'bind mount'})", instead
+        yield f"{place.mount} is not a whole disk or partition ({place.device_type if place.root == '/' else 'bind mount'})", instead
 
 
 def _obstacles(app: App, place: Location, instead: str) -> Iterator[tuple[str, str | Fix]]:
@@ -110,9 +110,9 @@ def _obstacles(app: App, place: Location, instead: str) -> Iterator[tuple[str, s
         yield f"{place.clones} has the same UUID, and Talos could mount either", "disconnect the other disk, or give it a new UUID"
     if app.moves_alone and ({"nofail", "noauto"}.isdisjoint(place.options.split(",")) or "x-systemd.automount" in place.options):
         fix = f"in /etc/fstab, give {place.mount} the option nofail, and not x-systemd.automount"
-        yield f"the machine has to start without it, and /etc/fstab has {place.options or 'no entry'} for it", fix
+        yield f"the machine has to boot without it, and /etc/fstab has {place.options or 'no entry'} for it", fix
     if app.moves_alone and app.outage < _MINUTES_TO_CARRY * 60:
-        yield "the limit for the downtime leaves no time to carry it", FileEdit(to_copy=f"phases/apps.yaml: outage: {_MINUTES_TO_CARRY}m, or more")
+        yield "the downtime limit leaves no time to carry it", FileEdit(to_copy=f"phases/apps.yaml: outage: {_MINUTES_TO_CARRY}m, or more")
 
 
 def _other_users(app: App, disk: DataDisk, volumes: Sequence[Volume], assignment: Assignment) -> Iterator[str]:

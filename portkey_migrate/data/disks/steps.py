@@ -126,17 +126,17 @@ def data_disks_can_move(context: Context) -> CheckResult:
     for disk in disks:
         place = read_location(context.app, disk.machine, disk.mount, context)
         if (place.uuid, place.top) != (disk.uuid, disk.top):
-            return block(f"{disk} has another UUID, owner or mode than at the preparation", Fix(to_copy=again))
+            return block(f"{disk} has changed its UUID, owner or mode since the app was prepared", Fix(to_copy=again))
         if context.app.moves_alone and (obstacle := _obstacle_on_talos(context, disk)):
             return block(f"{disk} cannot go to {disk.target_node}: {obstacle}", Fix("correct that, or `node-names` in the plan after", again))
     notes = [
-        f"You carry {disk} to {disk.target_node} meanwhile. That adds to the downtime, and requests will fail."
+        f"You carry {disk} to {disk.target_node} while the app is down. That adds to the downtime, and requests will fail."
         for disk in disks
         if disk.target_node != disk.node
     ]
     if changed := ", ".join(f"{disk.mount} (now {disk.top})" for disk in disks if disk.top != _TOP_ON_TALOS):
-        reset = f"Talos gives the top folder of {changed} to root with mode 755, so only root can create files directly in it"
-        return warn(reset, "let the app write only to folders below it", **{FOR_THE_QUESTION: " ".join([*notes, f"{reset}."])})
+        reset = f"Talos sets the top directory of {changed} to owner root and mode 755, so only root can create files directly in it"
+        return warn(reset, "let the app write only to directories below it", **{FOR_THE_QUESTION: " ".join([*notes, f"{reset}."])})
     return ok("Talos can mount each disk", **({FOR_THE_QUESTION: " ".join(notes)} if notes else {}))
 
 
@@ -162,7 +162,7 @@ def _obstacle_on_talos(context: Context, disk: DataDisk) -> str:
 
 @check(real_case=_CASE, reads=("hosts",), sources=_SOURCES)
 def data_disks_have_left_k3s(context: Context) -> CheckResult:
-    """No process on the machines of K3s has a data disk of the app mounted, also not in a container."""
+    """No process on the K3s nodes has one of the app's data disks mounted, not even in a container."""
     for disk in inventory_of(context).disks:
         if user := (context.get(_on_k3s(disk)).object or {}).get("user"):
             return not_yet(f"{disk} is still mounted for process {user}", _on_k3s(disk), "the disk")
@@ -171,7 +171,7 @@ def data_disks_have_left_k3s(context: Context) -> CheckResult:
 
 @check(real_case=_SHARED_DISK, reads=("hosts",), sources=_SOURCES)
 def data_disks_are_disconnected(context: Context) -> CheckResult:
-    """The machines of K3s no longer have the data disks of the app. Two VMs can share a disk, and two mounts would destroy its file system."""
+    """The K3s nodes no longer have the app's data disks. Two VMs can share a disk, and two mounts would destroy its file system."""
     for disk in inventory_of(context).disks:
         if device := (context.get(_on_k3s(disk)).object or {}).get("device"):
             return not_yet(f"{disk} is still connected there as {device}, so a restart could mount it beside Talos", _on_k3s(disk), "the disk")
@@ -180,7 +180,7 @@ def data_disks_are_disconnected(context: Context) -> CheckResult:
 
 @check(real_case=_CASE, reads=("hosts", "talos"), sources=_SOURCES)
 def data_disks_are_mounted(context: Context) -> CheckResult:
-    """The machine on which the app starts has mounted each of its data disks: the file system with the recorded UUID."""
+    """The node on which the app starts has mounted each of its data disks: the file system with the recorded UUID."""
     for disk in inventory_of(context).disks:
         if context.rolling_back and not (context.get(_on_k3s(disk)).object or {}).get("mounted"):
             return block(f"{disk} is not mounted", f"on {disk.node}, mount UUID={disk.uuid} at {disk.mount}")

@@ -26,7 +26,7 @@ _SHOWN = 8
 
 @check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories", settled_by=("time",))
 def exports_are_elsewhere(context: Context) -> CheckResult:
-    """The repository for exports is on no machine that becomes a Talos machine, and is not served by K3s."""
+    """The repository for exports is not on a machine that becomes a Talos node, and is not served by K3s."""
     place, own_name = exports_of(context).repository, platform.node()
     host = (urlsplit(place.removeprefix("rest:")).hostname or "").removeprefix("::ffff:")
     machines = {machine_address(node): str(node["metadata"]["name"]) for node in context.list("source", "Node")}
@@ -34,18 +34,18 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
     values = {"value": host or place, "cluster": "source"}
     fix = FileEdit(to_copy="phases/migration.yaml: all-at-once: exports")
     if host == "localhost" or host.startswith("127."):
-        return block(f"{host} is another machine for each Pod", fix, **values)
+        return block(f"{host} points to a different host in each Pod", fix, **values)
     if host in machines:
-        return block(f"{machines[host]} becomes a Talos machine, and holds the exports", fix, **values)
+        return block(f"{machines[host]} becomes a Talos node, and holds the exports", fix, **values)
     if own_name in machines:
         return block(
-            f"this machine, {own_name}, becomes a Talos machine. It holds the state of the migration", "run `migrate` on another computer", **values
+            f"this machine, {own_name}, becomes a Talos node. It holds the state of the migration", "run `migrate` on another computer", **values
         )
     services = context.list("source", "Service")
     served = {address for service in services for address in (*published_addresses(service), *(value_at(service, "spec.externalIPs") or ()))}
     if host and (host in served or any(covers(name, host) for name in host_names(context, "source", with_excluded=True))):
         return block(f"K3s serves {host}, where the exports are", fix, **values)
-    place = f"the exports are on {host}" if host else "the exports are in a folder of this machine"
+    place = f"the exports are on {host}" if host else "the exports are in a directory on this machine"
     return _warning_about_key(context) or ok(place, **values)
 
 
@@ -59,20 +59,20 @@ def _warning_about_key(context: Context) -> CheckResult | None:
 
 @check(scenario="export-missing", reads=("source",), sources="facts/restic#repositories")
 def k3s_objects_are_exported(context: Context) -> CheckResult:
-    """The repository for exports can be read, and contains the objects of K3s."""
+    """The repository for exports can be read, and contains the K3s objects."""
     try:
         found = context.get(Ref(EXPORTS, OBJECTS, "", "k3s")).object
     except Unreachable as error:
         options = ["--repo", exports_of(context).repository, "--password-file", exports_of(context).key()["file"]]
         return block(f"{error.what}: {error.why}", Fix(to_copy=shell_line(["restic", "snapshots", *options])), cluster="source")
     if found is None:
-        return block("the repository does not contain the objects of K3s", Fix(to_copy="migrate advance task export-k3s"), cluster="source")
-    return ok("the objects of K3s are exported", cluster="source")
+        return block("the repository does not contain the K3s objects", Fix(to_copy="migrate advance task export-k3s"), cluster="source")
+    return ok("the K3s objects are exported", cluster="source")
 
 
 @check(scenario="export-key-lost", reads=("source",), sources="facts/restic#repositories")
 def everything_is_exported(context: Context) -> CheckResult:
-    """All apps are stopped, and the repository still contains the last export of each volume and the objects of K3s."""
+    """All apps are stopped, and the repository still contains the last export of each volume and the K3s objects."""
     if not context.plan.moves_at_once:
         return skip("the apps move one by one", cluster="source")
     left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", EXPORTED)]
@@ -83,9 +83,10 @@ def everything_is_exported(context: Context) -> CheckResult:
         return objects
     claims = _last_exports(context)
     if lost := [claims[snapshot] for snapshot in exports_of(context).missing([*claims])]:
-        fix = Fix("bring back the repository that has them. Or, while no disk is erased, start the evening again", "migrate rollback all")
+        advice = "bring back the repository that has them. Or, if no disk has been erased yet, start the all-at-once migration again"
+        fix = Fix(advice, "migrate rollback all")
         return block(f"the repository no longer contains the last export of {listed(lost, _SHOWN)}", fix, cluster="source")
-    return _warning_about_key(context) or ok(f"{count(len(context.plan.apps), 'app')} and the objects of K3s are exported", cluster="source")
+    return _warning_about_key(context) or ok(f"{count(len(context.plan.apps), 'app')} and the K3s objects are exported", cluster="source")
 
 
 def _last_exports(context: Context) -> dict[str, str]:
@@ -124,10 +125,10 @@ def _about(seconds: float) -> str:
 
 @check(scenario="talos-still-runs", reads=("source",), sources="facts/k3s#the-last-server")
 def only_k3s_runs(context: Context) -> CheckResult:
-    """Every machine is back on K3s, so nothing on Talos uses the data of the app."""
+    """Every node is back on K3s, so nothing on Talos uses the data of the app."""
     if "source" not in context.sides:
-        return block("K3s does not run", Fix(to_copy="migrate rollback all"), cluster="source")
+        return block("K3s is not running", Fix(to_copy="migrate rollback all"), cluster="source")
     left = [name for name in context.plan.nodes if context.migration.reached(f"node/{name}", "detached")]
     if left:
-        return block(f"{listed(left, _SHOWN)} became Talos machines", Fix(to_copy=f"migrate rollback node {left[-1]}"), cluster="source")
-    return ok("all machines run K3s", cluster="source")
+        return block(f"{listed(left, _SHOWN)} became Talos nodes", Fix(to_copy=f"migrate rollback node {left[-1]}"), cluster="source")
+    return ok("all nodes run K3s", cluster="source")

@@ -179,9 +179,7 @@ class Exports(HelperPods, System):
         messages = (value_at(record, "error.message") or record.get("message") for record in output["records"])
         if message := next(filter(None, messages), ""):
             return self.for_display(job.pod, str(message).partition("\n")[0].removeprefix("Fatal: "))
-        return (
-            f"the Pod of restic {reason.rstrip('.')}, and its log {'cannot be read: ' + output['problem'] if output['problem'] else 'has no error'}"
-        )
+        return f"the restic Pod {reason.rstrip('.')}, and its log {'cannot be read: ' + output['problem'] if output['problem'] else 'has no error'}"
 
     # ---- changes ----
 
@@ -201,7 +199,7 @@ class Exports(HelperPods, System):
 
     def _start(self, job: Job, made_by: str, sent: Fields, token: str) -> None:
         if self.repository.startswith("/"):
-            what = f"Pods cannot reach {self.repository}, a folder of this machine"
+            what = f"Pods cannot reach {self.repository}, a directory on this machine"
             raise SendRefused(
                 0, "Unreachable", f"{what}. `exports` in phases/migration.yaml needs a server, such as rest:http://192.168.1.5:8000/home"
             )

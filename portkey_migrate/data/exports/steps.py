@@ -105,7 +105,7 @@ def snapshot_of(context: Context, job: Job) -> str:
     """The snapshot that a restore needs. Raises `Blocked` if its backup is not finished: another one could be older."""
     result = context.results.get(BackUpVolume(job.namespace, job.claim, job.copy).name)
     if result is None or not result.values.get("snapshot"):
-        raise Blocked(f"claim {job.namespace}/{job.claim} has no finished export ({job.copy})", hint="migrate history")
+        raise Blocked(f"PVC {job.namespace}/{job.claim} has no finished export ({job.copy})", hint="migrate history")
     return str(result.values["snapshot"])
 
 
@@ -123,7 +123,7 @@ class TryRestore(_Job):
             return block("restic has ended without a result")
         # restic leaves out counters that are 0. The totals do not include files that were equal already, but the volume's own folder.
         files = max(line.get("total_files", 0) + line.get("files_skipped", 0) - 1, 0)
-        return ok(f"{files} files and folders are equal", files=files, bytes=line.get("total_bytes", 0) + line.get("bytes_skipped", 0))
+        return ok(f"{files} files and directories are equal", files=files, bytes=line.get("total_bytes", 0) + line.get("bytes_skipped", 0))
 
 
 class RestoreVolume(TryRestore):

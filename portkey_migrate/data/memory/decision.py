@@ -62,7 +62,7 @@ def how_to_decide(servers: Sequence[Server]) -> list[Fix]:
 def refusal(context: Context, server: Server) -> CheckResult:
     """It also refuses a server without keys, because a queue can get one at any moment."""
     container = server.container
-    what = f"{server} would be lost, with all that clients add: {server.loss}"
+    what = f"{server} would be lost, along with everything that clients add: {server.loss}"
     result = block(what, _way_to_keep(context, server), value=server.keys, cluster=container.side)
     if _app_of(context, server):
         return judged(context.plan, [_lost_keys(context, server)], result)
@@ -77,26 +77,26 @@ def _lost_keys(context: Context, server: Server) -> Finding:
 def _way_to_keep(context: Context, server: Server) -> list[str | Fix]:
     container = server.container
     if not server.folder:
-        return [f"save the keys with your own client, and restore them into a claim ({_MANUAL}). Each change of the workload deletes them too."]
+        return [f"save the keys with your own client, and restore them into a PVC ({_MANUAL}). Each change of the workload deletes them too."]
     if server.loss is Loss.NO_SAVING:
         later = "Then add `--save 60 1` to its settings, or the next Pod loses its keys again."
-        return ["before you change the workload, make this Pod save at its end:", _command(context, server, "save-at-end"), later]
+        return ["before you change the workload, make this Pod save when it stops:", _command(context, server, "save-at-end"), later]
     first = "each change of the workload deletes the keys too. This stops all writes to them, and saves them"
     if server.loss is Loss.NO_SIGNAL:
         return [f"{first}:", _command(context, server, "to-file"), "Then put `exec` before the server in the container's command."]
     if not _can_get_a_claim(context, server):
-        return [f"{first}:", _command(context, server, "to-file"), f"Then restore that file into a claim ({_MANUAL})."]
+        return [f"{first}:", _command(context, server, "to-file"), f"Then restore that file into a PVC ({_MANUAL})."]
     mount = container.mount_of(server.folder)
     is_whole = not any(used.get("subPath") for used in container.spec.get("volumeMounts") or () if used["name"] == mount.volume)
     volume = mount.volume if mount.volume and mount.folder == server.folder and is_whole else "saved-keys"  # an init container may fill it too
     on_k3s = KUBECTL.line(context, "source", container.namespace)
     command = _command(context, server, "to-claim", on_k3s, "/".join(owner_of(container.pod)).lower(), volume)
-    return [f"{first} in a new claim on K3s:", command, f"Mount the claim as it prints. {_after_the_mount(context, server)}".strip()]
+    return [f"{first} in a new PVC on K3s:", command, f"Mount the PVC as that command's output shows. {_after_the_mount(context, server)}".strip()]
 
 
 def _after_the_mount(context: Context, server: Server) -> str:
     if server.container.side == "target":
-        return "Then let the Pod on Talos end with the line below: K3s starts with the keys in the claim."
+        return "Then let the Pod on Talos end with the line below: K3s starts with the keys in the PVC."
     app = _app_of(context, server)
     if not app:
         return ""

@@ -20,9 +20,9 @@ _OWN_FILE = re.compile(r"\.(rdb|aof|aof\.manifest)$|/(nodes|redis|valkey)\.conf$
 class Loss(StrEnum):
     """Why the next Pod will lack keys."""
 
-    NO_CLAIM = "the server saves to no claim"
+    NO_CLAIM = "the server does not save to a PVC"
     NO_SAVING = "saving is switched off"
-    NO_SIGNAL = "a shell keeps SIGTERM from the server, so it does not save at its end"
+    NO_SIGNAL = "a shell keeps SIGTERM from reaching the server, so it does not save when it stops"
 
 
 @dataclass(frozen=True)

@@ -51,7 +51,7 @@ class Finding(NamedTuple):
     def __str__(self) -> str:
         size = mebibytes(self.size) if self.size >= MIB else f"{self.size:,} bytes" if self.size else "size unknown"
         size += f": {self.container.problem}" if self.is_data and self.container.problem else ""
-        return f"{'the data folder of the database ' if self.dump else ''}{self.entry} ({self.container.mount_of(self.path).kind}, {size})"
+        return f"{'the data directory of the database ' if self.dump else ''}{self.entry} ({self.container.mount_of(self.path).kind}, {size})"
 
 
 @check(
@@ -62,7 +62,7 @@ class Finding(NamedTuple):
     causes=("unassigned",),
 )
 def no_data_ends_with_a_pod(context: Context) -> CheckResult:
-    """No Pod that ends has data in an emptyDir, a volume of its image, its container or the memory of Redis, except what the plan leaves behind."""
+    """No Pod that stops has data in an emptyDir, a volume of its image, its container or Redis memory, except what the plan leaves behind."""
     return look_into_pods(context, "source")
 
 
@@ -83,7 +83,7 @@ def look_into_pods(context: Context, side: str, pods: Sequence[Mapping[str, Any]
     # Two containers of a Pod can mount one volume. Each replica has its own files.
     data = {(finding.container.pod_name, finding.entry): finding for finding in findings if finding.is_data and finding not in left}
     if data:
-        what = f"this data is in no persistent volume, and would end with its Pod: {_named(data.values())}"
+        what = f"this data is not in a persistent volume, and would be lost with its Pod: {_named(data.values())}"
         return block(what, _fix(context, [*data.values()]), value=len(data), threshold=0, cluster=side)
     if refusals := [refusal for container in containers for refusal in _folders_named_after_pod(context, container)]:
         return refusals[0]
@@ -93,18 +93,18 @@ def look_into_pods(context: Context, side: str, pods: Sequence[Mapping[str, Any]
         return decision.refusal(context, ending[DATA][0])
     notes = {
         "only in memory, and lost when the Pod ends": _named(ending.get("", ())),
-        "only its settings show that a claim gets": _named(server for server in servers if decision.is_doubted(context, server)),
-        "these files end with their Pod": _named(finding for finding in findings if finding not in left),
+        "only the settings show that these are saved to a PVC": _named(server for server in servers if decision.is_doubted(context, server)),
+        "these files are lost with their Pod": _named(finding for finding in findings if finding not in left),
         "not measured, and lost if outside of persistent volumes": _named(_unmeasured(context, containers)),
     }
     has_doubts = any(notes.values())
-    accepted = {"the plan leaves behind": _named(left), "lost as a cache, by the plan": _named(ending.get(CACHE, ()))}
+    accepted = {"the plan leaves behind": _named(left), "lost, because the plan marks it as a cache": _named(ending.get(CACHE, ()))}
     sentences = [f"{title}: {names}" for title, names in (notes | accepted).items() if names]
     if not sentences:
         return ok(f"no data found outside of persistent volumes in {count(len(containers), 'container')}", cluster=side)
     values: dict[str, Any] = {FOR_THE_QUESTION: " ".join(f"{text[0].upper()}{text[1:]}." for text in sentences), "cluster": side}
     if left:
-        values[ACCEPTED] = {f"leave-behind: {finding.entry}": "these files end with their Pod" for finding in left}
+        values[ACCEPTED] = {f"leave-behind: {finding.entry}": "these files are lost with their Pod" for finding in left}
     message = "; ".join(sentences)
     return warn(message, decision.how_to_decide(ending.get("", ())), **values) if has_doubts else ok(message, **values)
 
@@ -115,9 +115,9 @@ def _folders_named_after_pod(context: Context, container: Container) -> Iterator
         parent = Finding(container, dirname(folder), 0, is_data=True)
         if not (rules.is_scratch(folder, container.mount_of(folder)) or _is_left_behind(context, parent)):
             what = f"{container.namespace}/{container.workload}:{folder} is named after its Pod, and the next Pod has another name"
-            keep = f"to keep that name, set `hostname: {container.pod_name}` in the template of its Pods."
+            keep = f"to keep that name, set `hostname: {container.pod_name}` in its Pod template."
             lines = lines_to_leave(context.plan, {"pod-files": [parent.entry]})
-            fix: Fixes = [keep, "Or, if the app does not need the folder, add to phases/migration.yaml:", *lines]
+            fix: Fixes = [keep, "Or, if the app does not need the directory, add to phases/migration.yaml:", *lines]
             yield block(what, fix, cluster=container.side)
 
 

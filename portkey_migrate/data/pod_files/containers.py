@@ -135,7 +135,7 @@ def containers_of(context: Context, side: str, pod: Mapping[str, Any]) -> Iterat
     for program in running_programs(pod["spec"], live_entries(context, side, pod["metadata"]["namespace"])):
         container = Container(side, pod, program)
         if not container.started:
-            container.problem = "it does not run"
+            container.problem = "it is not running"
         elif not any(node["metadata"]["name"] == pod["spec"]["nodeName"] and is_node_ready(node) for node in context.list(side, "Node")):
             container.problem = "its node is not ready"
         if container.started or container.empty_dirs:

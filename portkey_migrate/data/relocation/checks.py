@@ -38,7 +38,7 @@ _ANSWERED = "answered"  # a value of a result: the pages that the app has served
 
 @check(real_case=_REFUSED, reads=(), sources=_SOURCES)
 def volumes_can_change_machines(context: Context) -> CheckResult:
-    """A provisioner can make a folder for each volume on the destination, and each Pod that mounts one can run there."""
+    """A provisioner can create a directory for each volume on the destination, and each Pod that mounts one can run there."""
     relocation = relocation_of(context)
     if not relocation.volumes:
         return skip(f"{relocation.destination.app} has no local volume that is not on {relocation.destination.machine}", cluster=relocation.side)
@@ -63,7 +63,7 @@ def restarted_pods_lose_no_data(context: Context) -> CheckResult:
 
 @check(real_case=_REFUSED, reads=(), when="moving", sources="facts/kubernetes#downward-api")
 def relocation_fits_the_limit(context: Context) -> CheckResult:
-    """The stop, the latest pass of the copy and the start fit into the app's limit for a downtime."""
+    """The stop, the latest pass of the copy and the start fit into the app's downtime limit."""
     relocation = relocation_of(context)
     passes = []
     for volume in relocation.copied:
@@ -86,7 +86,7 @@ def relocation_fits_the_limit(context: Context) -> CheckResult:
 
 @check(blocks=False, real_case=_DISTURBED, reads=(), when="moving", sources="facts/kubernetes#endpoints")
 def pages_are_noted(context: Context) -> CheckResult:
-    """It is recorded which pages of the app answer before it stops. They have to answer afterwards."""
+    """The pages of the app that answer before it stops are recorded. They have to answer afterwards."""
     relocation = relocation_of(context)
     if context.migration.is_down():
         return context.results.get("pages-are-noted") or skip("the app is down", cluster=relocation.side)
@@ -94,7 +94,7 @@ def pages_are_noted(context: Context) -> CheckResult:
     answered = [page for page, why in reasons.items() if not why]
     values: dict[str, Any] = {"cluster": relocation.side, _ANSWERED: answered}
     if silent := [f"{page} ({why})" for page, why in reasons.items() if why]:
-        return warn(f"not asked after the start, because it does not answer now: {listed(silent)}", **values)
+        return warn(f"not checked after the start, because it does not answer now: {listed(silent)}", **values)
     return ok(f"these pages answer: {listed(answered) or 'none'}", **values)
 
 
@@ -111,7 +111,7 @@ def _why_silent(page: Page, context: Context) -> str:
 
 @check(real_case=_DISTURBED, reads=(), when="moving", sources="facts/kubernetes#terminating-pods")
 def claims_have_no_users(context: Context) -> CheckResult:
-    """No Pod mounts a volume that is about to get its other folder."""
+    """No Pod mounts a volume that is about to be switched to its other directory."""
     relocation = relocation_of(context)
     if pods := users_of(context):
         return block(f"{listed([name_of(pod) for pod in pods])} has started although its start was blocked", cluster=relocation.side)
@@ -130,7 +130,7 @@ def claims_keep_their_volumes(context: Context) -> CheckResult:
 
 @check(confirms="serves:machine", real_case=_DISTURBED, reads=(), when="moving", timeout=2 * _TO_ANSWER, sources="facts/kubernetes#endpoints")
 def pages_answer_again(context: Context) -> CheckResult:
-    """Each page of the app that has answered before the relocation answers again. A rollback only warns."""
+    """Each page of the app that answered before the relocation answers again. A rollback only warns."""
     relocation = relocation_of(context)
     noted = (context.results.get("pages-are-noted") or ok()).values.get(_ANSWERED, ())
     silent = [f"{page} {why}" for page in relocation.pages if str(page) in noted and (why := _why_silent(page, context))]

@@ -48,7 +48,7 @@ class RemoveOwnObject(RemoveTemporary):
             return super().verify(change, context)
         if context.seconds_since(f"ending:{self.batch}") > _TO_BE_REMOVED:
             return warn(f"{self.object_kind} {self.object_name} is still terminating")
-        return not_yet(f"{self.object_kind} {self.object_name} is terminating", replace(change.ref, name=""), "its end", **{RETRY_AFTER: 5.0})
+        return not_yet(f"{self.object_kind} {self.object_name} is terminating", replace(change.ref, name=""), "its deletion", **{RETRY_AFTER: 5.0})
 
 
 class _OfOwnVolume(Step):
@@ -97,7 +97,7 @@ class DropOwnVolume(_OfOwnVolume):
     def reason_to_leave(self, context: Context) -> str:
         own = context.get(self.ref(context)).object
         is_spare = value_at(own, POLICY) == "Retain" and place_of(own) in map(place_of, self._other_volumes(context))
-        return "" if is_spare else "no other PV leads to its directory"
+        return "" if is_spare else "no other PV points to its directory"
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """The next step for this directory must not take the volume for one of its users."""

@@ -39,7 +39,7 @@ def read_relocation(task: Task, destination: Destination, context: Context) -> R
     claims = _claims_of_app(destination, context)
     if unknown := [name for name in destination.claims if name not in claims]:
         fix = FileEdit(f"correct `claims` in {task.where}. It has {listed(claims) or 'none'}")
-        raise Blocked(f"{destination.app} has no claim {listed(unknown)} on {CLUSTERS[destination.side]}", fix=fix)
+        raise Blocked(f"{destination.app} has no PVC {listed(unknown)} on {CLUSTERS[destination.side]}", fix=fix)
     names = (name.split("/") for name in destination.claims or claims)
     found = (local_volume(destination.side, namespace, claim, context) for namespace, claim in names)
     return next_relocation(destination, [volume for volume in found if volume is not None and volume.machine != destination.machine], context)

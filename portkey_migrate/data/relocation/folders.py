@@ -179,7 +179,7 @@ class ReachOldFolder(OfFolder):
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A claim that is older than its volume would wait for the binder's next round (facts/kubernetes#volume-before-claim)."""
         if change.after is not None and value_at(context.get(change.ref).object, "status.phase") not in ("Available", "Bound"):
-            return not_yet("the volume is not available yet", replace(change.ref, name=""), "the binder to see the volume")
+            return not_yet("the PV is not available yet", replace(change.ref, name=""), "the binder to see the PV")
         return super().verify(change, context)
 
 
@@ -221,5 +221,5 @@ class RetainNewFolder(OfFolder):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if not place_of(observed.object).startswith(f"{self.folder(context).machine}:"):
-            raise Blocked(f"claim {self.namespace}/{self.claim} has no new folder on {self.folder(context).machine} yet")
+            raise Blocked(f"PVC {self.namespace}/{self.claim} has no new directory on {self.folder(context).machine} yet")
         return {POLICY: "Retain", MADE_BY_FIELD: context.key}

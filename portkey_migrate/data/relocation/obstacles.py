@@ -37,14 +37,14 @@ def why_volume_stays(volume: Object, classes: Collection[Object], accesses: Fold
     """The rest of a sentence about a claim; "" if a provisioner can give its PersistentVolume a folder on another machine."""
     storage_class = _class_of(volume, classes)
     if not place_of(volume):
-        return "is no folder on one machine"
+        return "is not a directory on a single node"
     if storage_class is None or value_at(volume, _PROVISIONED_BY) != storage_class["provisioner"] or not creates_new_volumes(storage_class):
-        return "has a folder that no provisioner has made"
+        return "has a directory that no provisioner created"
     if storage_class.get("volumeBindingMode") != "WaitForFirstConsumer":
         return "has a StorageClass that does not follow the node of a Pod"
     own = accesses.of_volume(volume)
     others = (other for other in accesses.beside(own) if not is_agent_above(other, own))
-    return next((f"has the same files as {other.what}, which would stay with the old folder" for other in others), "")
+    return next((f"has the same files as {other.what}, which would stay with the old directory" for other in others), "")
 
 
 def reused_path_pattern(volume: Object, classes: Collection[Object]) -> str:
@@ -92,5 +92,5 @@ def has_restarting_owner(pod: Object) -> bool:
 def why_spec_stays(spec: Object) -> str:
     """The same for the template of a workload."""
     if folders := data_folders(spec):
-        return f"also mounts the folder {folders[0]} of its machine"
-    return f"uses the device {device} of its machine" if (device := device_of({"spec": spec})) else ""
+        return f"also mounts the directory {folders[0]} of its node"
+    return f"uses the device {device} of its node" if (device := device_of({"spec": spec})) else ""

@@ -82,7 +82,7 @@ class CopyIntoFolder(_BetweenFolders, CopyVolume):
         return {MADE_BY_FIELD: context.key}
 
     def reason_to_leave(self, context: Context) -> str:
-        return "the app has this folder already" if self._folder(context).is_in_use(context) else ""
+        return "the app has this directory already" if self._folder(context).is_in_use(context) else ""
 
     def sent_only(self, context: Context) -> Fields:
         folder = self._folder(context)
@@ -105,8 +105,8 @@ class CopyIntoFolder(_BetweenFolders, CopyVolume):
         if self.copy == LAST and not line.get("sha256"):
             return block("the pass has ended without a comparison of all files")
         if "lost_acl" in line:
-            return block(status["warning"], "name a machine whose disk can store them")
-        text = f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
+            return block(status["warning"], "name a node whose disk can store them")
+        text = f"{line['entries']} files and directories, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
         values = {name: line[name] for name in ("sha256", "seconds") if line.get(name) is not None}
         return CheckResult("warn" if status["warning"] else "ok", values, ". ".join(filter(None, (text, status["warning"]))))
 

@@ -36,7 +36,7 @@ def why_cluster_refuses(relocation: Relocation, context: Context) -> CheckResult
     if refusal := while_app_moves(relocation, context):
         return refusal
     if kind_of_fence(context, side, installed=False) != BY_POLICY:
-        return block(f"{cluster} is older than 1.30, and cannot block only the Pods of some claims", f"upgrade {cluster} first", cluster=side)
+        return block(f"{cluster} is older than 1.30, and cannot block only the Pods of certain PVCs", f"upgrade {cluster} first", cluster=side)
     nodes = sorted(node["metadata"]["name"] for node in context.list(side, "Node"))
     if missing := [machine for machine in relocation.machines if machine not in nodes]:
         fix = Fix("bring it back first") if relocation.is_rollback else FileEdit(f"as `to` of the task, name one of {listed(nodes, len(nodes))}")
@@ -89,8 +89,8 @@ def _of_volumes(relocation: Relocation, context: Context) -> Iterator[CheckResul
     for volume in relocation.copied:
         manifest = {**volume.manifest, "metadata": {**volume.manifest["metadata"], "name": volume.name}}
         if why := why_volume_stays(manifest, classes, accesses):
-            fix = "only a volume of local-path whose folder nothing else mounts can change its machine"
-            yield block(f"claim {volume.label} {why}", fix, cluster=relocation.side)
+            fix = "only a local-path volume whose directory nothing else mounts can move to another node"
+            yield block(f"PVC {volume.label} {why}", fix, cluster=relocation.side)
 
 
 def _of_workloads(relocation: Relocation, context: Context) -> Iterator[CheckResult]:
@@ -103,7 +103,7 @@ def _of_workloads(relocation: Relocation, context: Context) -> Iterator[CheckRes
         for machine in machines_of_workload(relocation, ref, workload):
             node = node_named(relocation, machine, context)
             if spec.get("nodeName") not in (None, "", machine) or not is_selected({"spec": spec}, node):
-                what = f"{_name(ref)} selects other machines than {machine}"
+                what = f"{_name(ref)} selects nodes other than {machine}"
                 yield block(what, _untying(ref, workload, node, context), cluster=relocation.side)
     for ref, volume in volumes_left_behind(relocation, context):
         what = f"a Pod of {_name(ref)} also needs PVC {volume.label}, which stays on node {volume.machine}"
@@ -136,7 +136,7 @@ def _untying(ref: Ref, workload: Object, node: Object, context: Context) -> list
         removed |= unflatten({_AFFINITY: None})
     patch = json.dumps(unflatten({f"{workload_kind(ref.kind).template}.spec": removed}))
     is_by_name = "nodeName" in removed or HOSTNAME in selector
-    reason = "Its volume keeps it on the right machine" if is_by_name else "Or give the destination what they select"
+    reason = "Its volume keeps it on the right node" if is_by_name else "Or give the destination what they select"
     return [
         FileEdit(f"remove these lines from the Pods of {ref.name} in Git or in its Helm values, and deploy that. {reason}:"),
         *(FileEdit(to_copy=line) for line in lines),

@@ -128,7 +128,7 @@ def _question(task: Task, relocation: Relocation) -> Confirm:
     destination = relocation.destination
     origins = listed(relocation.origins)
     return Confirm(
-        f"{destination.app} stops on {origins} and starts on {destination.machine}, both of {CLUSTERS[destination.side]}. "
+        f"{destination.app} stops on {origins} and starts on {destination.machine}, both on {CLUSTERS[destination.side]}. "
         f"It takes its volumes along: {listed([volume.claim for volume in relocation.volumes])}. "
         f"Expected downtime: {{down}}, limit {as_in_a_plan(task.outage)}. "
         "Connections do not wait, so requests fail meanwhile. "
@@ -223,7 +223,7 @@ RELOCATION_TASK = Method(
     rollback_seconds=90.0,
     outage_states=("done",),
     words={
-        "moves": "The files are copied to new folders on the other machine: first while the app runs, then what has changed after it stopped.",
+        "moves": "The files are copied to new directories on the other node: first while the app runs, then the changes after it has stopped.",
         "back": "copies the files into new directories on the old node, and keeps the old ones",
     },
     kind="task",

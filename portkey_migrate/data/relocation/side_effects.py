@@ -66,7 +66,7 @@ def _of_own_connection(relocation: Relocation, context: Context) -> Iterator[Che
 def _statements(relocation: Relocation, context: Context) -> Iterator[str]:
     origins = listed(relocation.origins)
     if ways := list(dict.fromkeys(_ways_by_node_address(relocation, context))):
-        yield f"Clients that use the IP address of {origins} for {listed(ways)} need that of {listed(relocation.machines)} afterwards"
+        yield f"Clients that use the IP address of {origins} for {listed(ways)} need the IP address of {listed(relocation.machines)} afterwards"
     for machine in relocation.origins if not relocation.is_rollback else ():
         if value_at(node_named(relocation, machine, context), "spec.unschedulable"):
             yield f"Node {machine} is cordoned, so a rollback cannot start the app there until you uncordon it"

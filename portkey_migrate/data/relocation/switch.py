@@ -52,7 +52,7 @@ class SwitchVolume(OfFolder):
         volume = self.folder(context).volume_of_app
         if change.is_noop or value_at(context.get(volume).object, "status.phase") == "Bound":
             return super().verify(change, context)
-        return not_yet(f"volume {volume.name} is not bound yet", replace(volume, name=""), "the binder to see the volume")
+        return not_yet(f"PV {volume.name} is not bound yet", replace(volume, name=""), "the binder to see the PV")
 
 
 def _manifest(folder: Folder, context: Context) -> Mapping[str, Any]:
@@ -62,7 +62,7 @@ def _manifest(folder: Folder, context: Context) -> Mapping[str, Any]:
         return original
     made = folder.manifest(context)
     if made is None:
-        raise Blocked(f"the new folder of claim {folder.volume.label} does not exist yet")
+        raise Blocked(f"the new directory of PVC {folder.volume.label} does not exist yet")
     kind = "local" if "local" in original["spec"] else "hostPath"
     source = {**original["spec"][kind], "path": volume_place.place_of(made).partition(":")[2]}
     annotations = {key: value for key, value in original["metadata"].get("annotations", {}).items() if not key.startswith(OF_PROVISIONER)}
@@ -86,13 +86,13 @@ class BindAgain(OfFolder):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is None or observed.deleting:
-            raise Blocked(f"claim {self.namespace}/{self.claim} was deleted")
+            raise Blocked(f"PVC {self.namespace}/{self.claim} was deleted")
         return {MARK_FIELD: context.key} if context.migration.is_down() or _is_lost(observed) else {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if _is_lost(context.get(change.ref)):
-            return not_yet(f"claim {self.namespace}/{self.claim} is not bound yet", replace(change.ref, name=""), "the binder to bind the claim")
-        return ok("bound to its volume")
+            return not_yet(f"PVC {self.namespace}/{self.claim} is not bound yet", replace(change.ref, name=""), "the binder to bind the PVC")
+        return ok("bound to its PV")
 
 
 def _is_lost(claim: Observation) -> bool:

@@ -58,7 +58,7 @@ def why_no_return(first: Relocation, context: Context) -> CheckResult | None:
     present = [volume for _, volume in _present_volumes(first, context)]
     for volume in present:
         if volume.machine not in (first.destination.machine, *first.origins):
-            return block(f"PVC {volume.label} has gone on to node {volume.machine}", "roll back the task that took it there first", cluster=side)
+            return block(f"PVC {volume.label} has since moved to node {volume.machine}", "roll back the task that took it there first", cluster=side)
     if refusal := while_app_moves(first, context):
         return refusal
     silent = silent_machines(first, (volume.machine for volume in present), context)
@@ -81,7 +81,7 @@ def why_no_copy_back(first: Relocation, context: Context) -> CheckResult | None:
             f"PVC {listed([volume.label for volume in changed])} was deleted or created again after the task. "
             f"Its old files may be the last copy, and stay in {places_of_old_files(changed)}"
         )
-        fix = Fix("to roll back all the same, and give each PVC that exists its old files", _without_copy(context))
+        fix = Fix("to roll back anyway, and give each PVC that exists its old files", _without_copy(context))
         return block(what, fix, cluster=first.side)
     return None
 

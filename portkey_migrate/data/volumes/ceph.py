@@ -65,7 +65,7 @@ class Blocklist(Step):
             return NOBODY
         address = writer_addresses(context).get(self.image)
         if address is None:
-            raise Blocked("the writer cannot be blocked in Ceph: its address was not recorded while the app was running", check="writer-is-known")
+            raise Blocked("the writer cannot be blocked in Ceph: its IP address was not recorded while the app was running", check="writer-is-known")
         return address or NOBODY  # no Pod mounts the image
 
     def verify(self, change: Change, context: Context) -> CheckResult:

@@ -48,7 +48,7 @@ def _pv(context: Context, side: str, volume: Volume) -> Mapping[str, Any] | None
 
 @check(data=SAME_VOLUME, scenario="reclaim-delete", when="between", sources="facts/kubernetes#reclaim-policy")
 def volume_is_retained(context: Context) -> CheckResult:
-    """Each PersistentVolume of the app has the reclaim policy Retain, so deleting a claim does not delete the image."""
+    """Each PersistentVolume of the app has the reclaim policy Retain, so deleting a PVC does not delete the image."""
     volumes = product(inventory_of(context).reused, ("source", "target"))
     not_retained = [(side, volume.volume, policy) for volume, side in volumes if (policy := value_at(_pv(context, side, volume), POLICY)) != "Retain"]
     found = ", ".join(f"{side} {policy or 'does not exist'}" for side, _, policy in not_retained)
@@ -67,7 +67,7 @@ def volume_is_retained(context: Context) -> CheckResult:
     sources="kubernetes.io, Persistent Volumes (Reclaiming)",
 )
 def target_claim_leaves_its_volume(context: Context) -> CheckResult:
-    """The volume of the app's claim on the target has the reclaim policy Retain, so deleting the claim does not delete the image."""
+    """The PV of the app's PVC on Talos has the reclaim policy Retain, so deleting the PVC does not delete the image."""
     for volume in inventory_of(context).reused:
         claim = context.get(Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         name = str(value_at(claim, "spec.volumeName") or volume.volume)
@@ -75,25 +75,25 @@ def target_claim_leaves_its_volume(context: Context) -> CheckResult:
         policy = value_at(persistent_volume, POLICY)
         if persistent_volume is not None and policy != "Retain":
             patch = Fix(to_copy=KUBECTL.line(context, "target", "", "patch", f"pv/{name}", "-p", _RETAIN))
-            why = f"PersistentVolume {name} on the target has the reclaim policy {policy}: deleting its claim would also delete the source's image"
+            why = f"PersistentVolume {name} on Talos has the reclaim policy {policy}: deleting its PVC would also delete the image that K3s uses"
             return block(why, patch, value=policy, threshold="Retain", cluster="target")
-    return ok("the reclaim policy on the target is Retain", value="Retain", threshold="Retain", cluster="target")
+    return ok("the reclaim policy on Talos is Retain", value="Retain", threshold="Retain", cluster="target")
 
 
 @check(scenario="claim-deleted", when="moving", reads=("source",), sources="facts/kubernetes#reclaim-policy")
 def volume_is_in_use(context: Context) -> CheckResult:
-    """The app's claims on the source exist and are not being deleted. Otherwise the policy Delete would delete their images."""
+    """The app's PVCs on K3s exist and are not being deleted. Otherwise the policy Delete would delete their images."""
     for volume in _with_claims(context):
         claim = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim))
         if claim.object is None or claim.deleting or value_at(claim.object, "spec.volumeName") != volume.volume:
             problem = "is being deleted" if claim.deleting else "was deleted"
-            return block(f"its claim {volume.claim} {problem}, and without the policy Retain the image would be deleted too", cluster="source")
-    return ok("the claims exist", cluster="source")
+            return block(f"its PVC {volume.claim} {problem}, and without the policy Retain the image would be deleted too", cluster="source")
+    return ok("the PVCs exist", cluster="source")
 
 
 @check(data=SAME_VOLUME, scenario="claim-not-bound", reads=("source",), sources="facts/kubernetes#reserved-volumes", settled_by=("time",))
 def claim_is_bound(context: Context) -> CheckResult:
-    """Each claim of the app on the source is bound to its volume, and the volume to the claim."""
+    """Each PVC of the app on K3s is bound to its PV, and the PV to the PVC."""
     inventory, wrong = inventory_of(context), []
     if not inventory.volumes and not inventory.shares:
         fix = "use the method stateless, or singleton if only one cluster may run the app (phases/apps.yaml: method)"
@@ -104,15 +104,13 @@ def claim_is_bound(context: Context) -> CheckResult:
         holder = value_at(_pv(context, "source", volume), "spec.claimRef.uid")
         phase = value_at(claim.object, "status.phase")
         if phase != "Bound" or value_at(claim.object, "spec.volumeName") != volume.volume or holder != claim.uid:
-            wrong.append(
-                f"{volume.claim}: {phase or 'does not exist'}, volume {volume.volume} is bound to {f'claim uid {holder}' if holder else 'no claim'}"
-            )
+            wrong.append(f"{volume.claim}: {phase or 'does not exist'}, PV {volume.volume} is bound to {f'PVC uid {holder}' if holder else 'no PVC'}")
     values = {"value": len(volumes) - len(wrong), "threshold": len(volumes), "cluster": "source"}
     if wrong:
         fixes = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "describe", "pvc")) for namespace in inventory.namespaces]
         return block("; ".join(wrong), fixes, **values)
     places = [f"{volume.claim} is bound to {f'{volume.pool}/{volume.image}' if volume.image else volume.volume}, {volume.size}" for volume in volumes]
-    return ok(", ".join(places) or f"no claim; the app writes to {', '.join(map(str, (*inventory.shares, *inventory.disks)))}", **values)
+    return ok(", ".join(places) or f"no PVC; the app writes to {', '.join(map(str, (*inventory.shares, *inventory.disks)))}", **values)
 
 
 def name_problem(volume: Volume) -> str:
@@ -141,24 +139,24 @@ def image_names_are_plain(context: Context) -> CheckResult:
     sources="facts/kubernetes#fields-that-cannot-change",
 )
 def claim_name_is_free(context: Context) -> CheckResult:
-    """The names of the claim and the volume are free on the target, or this move created both."""
+    """The names of the PVC and the PV are free on Talos, or this move created both."""
     inventory, taken, ours = inventory_of(context), [], 0
     for volume in inventory.reused:
         claim = context.get(Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         persistent_volume = _pv(context, "target", volume)
         if claim is not None and value_at(claim, "spec.volumeName") != volume.volume:
-            taken.append(f"claim {volume.namespace}/{volume.claim} exists on the target, bound to {value_at(claim, 'spec.volumeName') or 'nothing'}")
+            taken.append(f"PVC {volume.namespace}/{volume.claim} exists on Talos, bound to {value_at(claim, 'spec.volumeName') or 'nothing'}")
         elif claim is not None and not value_at(claim, MADE_BY_FIELD):
-            taken.append(f"claim {volume.namespace}/{volume.claim} exists on the target and was not created by this move")
+            taken.append(f"PVC {volume.namespace}/{volume.claim} exists on Talos and was not created by this move")
         if persistent_volume is not None and not value_at(persistent_volume, MADE_BY_FIELD):
-            taken.append(f"PersistentVolume {volume.volume} exists on the target and was not created by this move")
+            taken.append(f"PersistentVolume {volume.volume} exists on Talos and was not created by this move")
         ours += persistent_volume is not None
     values = {"value": len(taken), "threshold": 0, "cluster": "target"}
     if taken:
         # The volume of a bound claim cannot be changed (facts/kubernetes#fields-that-cannot-change), so the claim has to be deleted. Only the
         # operator knows whether its data is still needed.
-        return block("; ".join(taken), "check whether its data is still needed, then delete the claim on the target", **values)
-    return ok("this move created them" if ours else "claim and volume are not on the target yet", **values)
+        return block("; ".join(taken), "check whether its data is still needed, then delete the PVC on Talos", **values)
+    return ok("this move created them" if ours else "the PVC and the PV are not on Talos yet", **values)
 
 
 @check(
@@ -175,9 +173,9 @@ def same_ceph(context: Context) -> CheckResult:
     for volume in _on_ceph(context):
         classes = [context.get(Ref(side, "StorageClass", "", volume.storage_class)).object for side in ("source", "target")]
         if classes[1] is None and (task := task_for_class(context, "StorageClass", volume.storage_class)):
-            return pending(task, f"StorageClass {volume.storage_class} is not on the target")
+            return pending(task, f"StorageClass {volume.storage_class} is not on Talos")
         if classes[1] is None:
-            problems.append(f"StorageClass {volume.storage_class} is not on the target")
+            problems.append(f"StorageClass {volume.storage_class} is not on Talos")
             continue
         csi = value_at(_pv(context, "source", volume), "spec.csi") or {}
         keys = ("clusterID", "pool" if volume.image else "fsName")
@@ -185,7 +183,7 @@ def same_ceph(context: Context) -> CheckResult:
         actual = {"provisioner": classes[1].get("provisioner"), **{key: value_at(classes[1], f"parameters.{key}") for key in keys}}
         name = volume.storage_class
         problems += [
-            f"{key} of StorageClass {name} on the target is {actual[key]}, the volume has {expected[key]}"
+            f"{key} of StorageClass {name} on Talos is {actual[key]}, the volume has {expected[key]}"
             for key in expected
             if actual[key] != expected[key]
         ]
@@ -200,7 +198,7 @@ def same_ceph(context: Context) -> CheckResult:
         images.append(f"{volume.pool}/{volume.image} (id {image_id})")
     monitors = [_monitors(context, side) for side in ("source", "target")]
     if all(monitors) and not monitors[0] & monitors[1]:
-        problems.append(f"the monitors differ: {', '.join(sorted(monitors[0]))} on the source, {', '.join(sorted(monitors[1]))} on the target")
+        problems.append(f"the monitors differ: {', '.join(sorted(monitors[0]))} on K3s, {', '.join(sorted(monitors[1]))} on Talos")
     values = {"value": len(problems), "threshold": 0, "monitors": sorted(monitors[0] & monitors[1]), "cluster": "both"}
     if problems:
         return block("; ".join(problems), "both clusters must be able to use the same image; otherwise use another method for the app", **values)
@@ -222,7 +220,7 @@ def storage_drivers_are_on_target(context: Context) -> CheckResult:
                 return pending(task, f"Talos has no CSI driver {driver}")
             claim = f"{needed[driver].namespace}/{needed[driver].claim}"
             fix = Fix("install it on Talos, or copy the files", f"phases/apps.yaml: method: copy, volumes: {{{claim}: copy}}")
-            return block(f"Talos has no CSI driver {driver}, which claim {claim} needs", fix, cluster="target")
+            return block(f"Talos has no CSI driver {driver}, which PVC {claim} needs", fix, cluster="target")
     return ok(f"Talos has {', '.join(sorted(filter(None, needed)))}" if any(needed) else "no volume needs a CSI driver", cluster="target")
 
 
@@ -247,31 +245,31 @@ def _monitors(context: Context, side: str) -> set[str]:
     sources="facts/ceph#driver-secrets",
 )
 def csi_secrets_are_there(context: Context) -> CheckResult:
-    """The Secrets that the CSI driver needs to mount the volumes exist on the target."""
+    """The Secrets that the CSI driver needs to mount the volumes exist on Talos."""
     names = sorted({name for volume in inventory_of(context).reused for name in volume.csi_secrets})
     copied = carried_settings(context.tasks_ahead)
     missing = [name for name in names if (key := ObjectKey.parse(f"Secret/{name}")) not in copied and not context.exists(key.ref("target"))]
     values = {"value": len(names) - len(missing), "threshold": len(names), "cluster": "target"}
     if missing and _on_ceph(context) and (task := task_for_method(context.tasks_ahead, "seed-ceph-access")):
-        return pending(task, f"not on the target: {', '.join(missing)}")
+        return pending(task, f"not on Talos: {', '.join(missing)}")
     if missing:
         fix = "create them with Rook's import-external-cluster.sh" if _on_ceph(context) else "create them on Talos as they are on K3s"
-        return block(f"not on the target: {', '.join(missing)}", fix, **values)
+        return block(f"not on Talos: {', '.join(missing)}", fix, **values)
     return ok(f"{len(names)} of {len(names)} Secrets exist", **values)
 
 
 @check(data=WITH_DATA, needs_target=False, scenario="volume-shared", sources="facts/ceph#two-writers", settled_by=("time",))
 def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
-    """Only the app's own workloads mount its claims and folders, except for shares, and no other PersistentVolume uses the same image."""
+    """Only the app's own workloads mount its PVCs and directories, except for shares, and no other PersistentVolume uses the same image."""
     inventory = inventory_of(context)
     reused = inventory.reused if context.has_target else ()  # without Talos, they cannot get a writer on each cluster
     # Also workloads without a Pod, such as a CronJob between its runs.
     beside = neighbours(context, inventory) if reused and inventory.own_claims and not inventory.has_namespace_fence else ()
-    if shared := [f"{other} also mounts claim {', '.join(sorted(claims))}" for other in beside if (claims := other.claims & {*inventory.own_claims})]:
+    if shared := [f"{other} also mounts PVC {', '.join(sorted(claims))}" for other in beside if (claims := other.claims & {*inventory.own_claims})]:
         fix = "a volume must not have writers on both clusters, so make these workloads and the app one app in phases/apps.yaml"
         return block("; ".join(shared), fix, value=len(shared), threshold=0, cluster="source")
     if in_folders := [*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)]:
-        fix = "only the app gets the copy of its folder, so end these, or make them and the app one app in phases/apps.yaml"
+        fix = "only the app gets the copy of its directory, so stop these, or make them and the app one app in phases/apps.yaml"
         return block("; ".join(in_folders), fix, value=len(in_folders), threshold=0, cluster="source")
     other_users = [*_foreign_pods(context, reused), *(_other_volumes(context) if reused else ())]
     values = {"value": len(other_users), "threshold": 0, "cluster": "both"}

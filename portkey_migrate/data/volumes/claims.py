@@ -41,7 +41,7 @@ def _volume(context: Context, claim: str) -> Volume:
     for volume in context.inventory.volumes if context.inventory is not None else ():
         if volume.label == claim:
             return volume
-    raise Blocked(f"the source has no claim {claim} of this app")
+    raise Blocked(f"K3s has no PVC {claim} of this app")
 
 
 class Retain(Step):
@@ -78,7 +78,7 @@ class ReservedVolume(Step):
             return super().verify(change, context)
         if (phase := value_at(observed.object, "status.phase")) in ("Available", "Bound"):
             return ok(phase, phase=phase)
-        return not_yet(f"phase {phase}", watch=replace(change.ref, name=""), waits_for="the binder to see the volume")
+        return not_yet(f"phase {phase}", watch=replace(change.ref, name=""), waits_for="the binder to see the PV")
 
 
 class MakeVolume(ReservedVolume):
@@ -99,7 +99,7 @@ class MakeVolume(ReservedVolume):
         volume = _volume(context, self.claim)
         original = context.get(Ref("source", "PersistentVolume", "", volume.volume)).object
         if original is None:
-            raise Blocked(f"PersistentVolume {volume.volume} is not on the source", check="volume-is-retained")
+            raise Blocked(f"PersistentVolume {volume.volume} is not on K3s", check="volume-is-retained")
         spec = {key: value for key, value in original["spec"].items() if key not in _NOT_CARRIED}
         own = _on_disk(volume.disk, volume.path_on_disk, spec) if volume.disk else _annotations(original, *_PROVISIONED)
         return {**flatten(spec, "spec"), **own, **self.reserved_for(volume, context)}
@@ -133,7 +133,7 @@ class MakeClaim(Step):
         volume = _volume(context, self.claim)
         original = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         if original is None:
-            raise Blocked(f"claim {volume.namespace}/{volume.claim} is not on the source", check="claim-is-bound")
+            raise Blocked(f"PVC {volume.namespace}/{volume.claim} is not on K3s", check="claim-is-bound")
         return {**flatten(original["spec"], "spec"), "spec.volumeName": volume.volume, MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
@@ -144,10 +144,10 @@ class MakeClaim(Step):
         if change.after is None or change.compare(observed) != "after":
             return super().verify(change, context)
         if value_at(observed.object, "status.phase") != "Bound":
-            return not_yet(f"phase {value_at(observed.object, 'status.phase')}", watch=watch, waits_for="the binder to bind the claim")
+            return not_yet(f"phase {value_at(observed.object, 'status.phase')}", watch=watch, waits_for="the binder to bind the PVC")
         holder = context.get(Ref("target", "PersistentVolume", "", str(value_at(observed.object, "spec.volumeName")))).object
         is_own = value_at(holder, "spec.claimRef.uid") == observed.uid
-        return ok("bound to its own volume") if is_own else not_yet("the volume is bound to another claim", watch=watch)
+        return ok("bound to its own PV") if is_own else not_yet("the PV is bound to another PVC", watch=watch)
 
 
 def spec_of_copy(original: Mapping[str, Any], volume: Volume, context: Context) -> dict[str, Any]:
@@ -157,7 +157,7 @@ def spec_of_copy(original: Mapping[str, Any], volume: Volume, context: Context) 
     classes = sorted(found["metadata"]["name"] for found in context.list("target", "StorageClass")) if context.has_target else [wanted]
     classes += [wanted] if task_for_class(context, "StorageClass", wanted or "") else []
     if volume.target_class and wanted not in classes:
-        what = f"the plan names the StorageClass {wanted} for claim {volume.namespace}/{volume.claim}, which Talos does not have"
+        what = f"the plan names the StorageClass {wanted} for PVC {volume.namespace}/{volume.claim}, which Talos does not have"
         raise Blocked(what, why=f"Talos has: {', '.join(map(str, classes)) or 'none'}")
     spec.pop(CLASS, None)
     if wanted and wanted in classes and (volume.target_class or _has_volumes(wanted, context)):
@@ -168,7 +168,7 @@ def spec_of_copy(original: Mapping[str, Any], volume: Volume, context: Context) 
     if modes - {"ReadWriteOnce"} and (modes == {"ReadOnlyMany"} or _is_local_path(spec.get(CLASS), context)):
         pods = [pod for pod in context.list("source", "Pod", volume.namespace) if volume.claim in claims_of(pod) and is_ready(pod)]
         if len(nodes_of(pods)) > 1 and not volume.target_class:
-            what = f"Pods on several nodes use claim {volume.namespace}/{volume.claim}, and its copy on Talos would be for one node"
+            what = f"Pods on several nodes use PVC {volume.namespace}/{volume.claim}, and its copy on Talos would be for one node"
             raise Blocked(what, why="name its `storage-class` in phases/apps.yaml. With local-path, all these Pods have to fit on one node")
         spec["accessModes"] = ["ReadWriteOnce"]  # the copy has to write, and local-path provides no volume for several nodes
     return spec
@@ -215,7 +215,7 @@ _CASE = "test_claims.py::test_statefulset_never_loses_its_claim"
 
 @check(data=WITH_DATA, real_case=_CASE, needs_target=False, sources="facts/kubernetes#claims-of-a-statefulset")
 def statefulsets_keep_their_claims(context: Context) -> CheckResult:
-    """No StatefulSet of the app deletes its claims when it is scaled to 0 or deleted. A move and its rollback do both."""
+    """No StatefulSet of the app deletes its PVCs when it is scaled to 0 or deleted. A move and its rollback do both."""
     members = [member for member in inventory_of(context).members if is_stateful_set(member.kind)]
     for side in ("target",) if context.rolling_back else context.sides:  # a rollback stops nothing on K3s
         for member in members:
@@ -228,16 +228,16 @@ def statefulsets_keep_their_claims(context: Context) -> CheckResult:
                     Fix(to_copy=KUBECTL.line(context, side, member.namespace, *patch)),
                 ]
                 kind = member.kind.partition(".")[0]
-                what = f"{kind} {member.name} on {CLUSTERS[side]} would delete its claims: its {_RETENTION} has {deletes[0]}: Delete"
+                what = f"{kind} {member.name} on {CLUSTERS[side]} would delete its PVCs: its {_RETENTION} has {deletes[0]}: Delete"
                 return block(what, fix, value="Delete", threshold="Retain", cluster=side)
-    return ok("no StatefulSet deletes its claims", cluster="both")
+    return ok("no StatefulSet deletes its PVCs", cluster="both")
 
 
 @check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#claims-of-a-statefulset")
 def claims_have_their_volumes(context: Context) -> CheckResult:
-    """Each claim of the app on K3s still has the volume that it had before the move, so the app does not start on an empty one."""
+    """Each PVC of the app on K3s still has the PV that it had before the move, so the app does not start on an empty one."""
     results = (_has_its_volume(context, volume) for volume in inventory_of(context).volumes)
-    return first_problem(results, none=ok("the app has no claim", cluster="source"))
+    return first_problem(results, none=ok("the app has no PVC", cluster="source"))
 
 
 def volume_in_use(context: Context, volume: Volume) -> str:
@@ -255,19 +255,19 @@ def _has_its_volume(context: Context, volume: Volume) -> CheckResult:
     bound_to = value_at(claim.object, "spec.volumeName")
     is_lost = value_at(claim.object, "status.phase") == "Lost"
     if not claim.deleting and not is_lost and bound_to == _wanted_volume(claim.object, volume):
-        return ok("each claim has its volume", cluster="source")
+        return ok("each PVC has its PV", cluster="source")
     if claim.object is None or claim.deleting:
         problem = "is being deleted" if claim.deleting else "was deleted"
     else:
-        problem = "has lost its volume" if is_lost else f"has the volume {bound_to}" if bound_to else "has no volume"
+        problem = "has lost its PV" if is_lost else f"has the PV {bound_to}" if bound_to else "has no PV"
     accept = Fix(to_copy=KUBECTL.line(context, "source", volume.namespace, "annotate", "pvc", volume.claim, f"{REPLACES}={volume.volume}"))
-    other_volume = "to start the app on another volume, create the claim, put the data into it, and confirm:"
+    other_volume = "to start the app on another volume, create the PVC, put the data into it, and confirm:"
     fix: Fixes = [other_volume, accept]
     state = "no longer exists"
     if context.get(Ref("source", "PersistentVolume", "", volume.volume)).object is not None:
         patch = ["patch", "pv", volume.volume, "--type=merge", "-p", '{"spec":{"claimRef":{"uid":null}}}']
         release = Fix(to_copy=KUBECTL.line(context, "source", "", *patch))
-        fix = [f"create the claim again with `volumeName: {volume.volume}`, and let it bind:", release, f"or {other_volume}", accept]
+        fix = [f"create the PVC again with `volumeName: {volume.volume}`, and let it bind:", release, f"or {other_volume}", accept]
         state = "still exists"
-    what = f"claim {volume.namespace}/{volume.claim} on K3s {problem}. Its volume {volume.volume} {state}"
+    what = f"PVC {volume.namespace}/{volume.claim} on K3s {problem}. Its PV {volume.volume} {state}"
     return block(what, fix, value=bound_to or "none", threshold=volume.volume, cluster="source")

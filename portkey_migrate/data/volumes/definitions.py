@@ -80,7 +80,7 @@ class KeepFromFlux(ProtectCopy):
     settled_by=("commit",),
 )
 def claims_fit_their_definitions(context: Context) -> CheckResult:
-    """The copy of each claim will be as Git or its chart defines it, or GitOps will leave it alone."""
+    """The copy of each PVC will be as Git or its chart defines it, or GitOps will leave it alone."""
     results = []
     advised: set[str] = set()
     for volume in _defined_volumes(inventory_of(context)):
@@ -88,20 +88,20 @@ def claims_fit_their_definitions(context: Context) -> CheckResult:
         if original is None or not (fields := differences(original, spec_of_copy(original, volume, context), context)):
             continue
         if deployer_of(original) and context.uses("target", FLUX):
-            results.append(warn(f"Flux will not update claim {volume.namespace}/{volume.claim} on Talos: it differs from Git in {listed(fields)}"))
+            results.append(warn(f"Flux will not update PVC {volume.namespace}/{volume.claim} on Talos: it differs from Git in {listed(fields)}"))
         results += _refusals(original, fields, "source", context, advised)
     return worst_of(results, ok("no copy will differ from its definition")).changed(values={"cluster": "both"})
 
 
 @check(real_case=_CASE, sources="facts/kubernetes#fields-that-cannot-change, facts/flux#drift")
 def gitops_keeps_the_claims(context: Context) -> CheckResult:
-    """Each copied claim on Talos has the volume that was filled, and GitOps would not replace it. Apps with the same deployer count too."""
+    """Each copied PVC on Talos has the volume that was filled, and GitOps would not replace it. Apps with the same deployer count too."""
     own = context.inventory
     others = (app for app in begun_apps(context) if own is None or {*app.deployed_by, *app.applications} & {*own.deployed_by, *own.applications})
     volumes = dict.fromkeys(volume for app in filter(None, (own, *others)) for volume in _defined_volumes(app))
     advised: set[str] = set()
     results = (result for volume in volumes for result in _dangers(volume, context, advised))
-    return worst_of(results, ok("GitOps would replace no copied claim")).changed(values={"cluster": "target"})
+    return worst_of(results, ok("GitOps would not replace any copied PVC")).changed(values={"cluster": "target"})
 
 
 def _defined_volumes(inventory: AppInventory) -> list[Volume]:
@@ -117,13 +117,13 @@ def _dangers(volume: Volume, context: Context, advised: set[str]) -> Iterator[Ch
     holder = filled.ref.name if filled is not None else value_at(copy.object, "spec.volumeName")
     if copy.deleting or (value_at(copy.object, "spec.volumeName") != holder and context.exists(Ref("target", "PersistentVolume", "", holder))):
         yield block(
-            f"claim {name} was deleted on Talos, and its data is in volume {holder}",
+            f"PVC {name} was deleted on Talos, and its data is in PV {holder}",
             'see "A claim was deleted on Talos" in docs/reference/volumes.md',
         )
     if copy.object is None or (original := context.get(Ref("source", CLAIM, *place)).object) is None:
         return
     if context.uses("target", FLUX) and (command := KeepFromFlux(*place).command(context)):
-        yield block(f"claim {name} on Talos differs from Git, so Flux would fail or delete it", Fix(to_copy=command))
+        yield block(f"PVC {name} on Talos differs from Git, so Flux would fail or delete it", Fix(to_copy=command))
     if deployer_of(original, RELEASE) or _application_of(original, context):
         yield from _refusals(original, differences(original, copy.object["spec"], context), "target", context, advised)
 
@@ -140,10 +140,10 @@ def _refusals(original: Object, fields: list[str], side: str, context: Context, 
         rule = [f"- kind: {CLAIM}", f"  name: {key.name}", "  jsonPointers:", *(f"  - {_pointer(field)}" for field in fields)]
         lines = further_rule(rule) if deployer in advised else lines_to_ignore(application, rule)
         fix = [f"# commit to {deployer} for Talos:", *lines]
-        fix += ["# or, if Git has a claim for Talos that fits the copy:"]
+        fix += ["# or, if Git has a PVC for Talos that fits the copy:"]
     elif release := annotations.get("meta.helm.sh/release-name"):
         deployer = f"Helm release {release}"
-        fix = ["# take the claim out of the release. First protect it:", _annotate(key, side, "helm.sh/resource-policy=keep", context)]
+        fix = ["# take the PVC out of the release. First protect it:", _annotate(key, side, "helm.sh/resource-policy=keep", context)]
         fix += ["# then name it in the values. Most charts have this key:", f"existingClaim: {key.name}"]
         fix += ["# then, or if the values on Talos will fit the copy:"]
     else:
@@ -151,8 +151,9 @@ def _refusals(original: Object, fields: list[str], side: str, context: Context, 
     if fields and ACCEPTED not in annotations:
         advised.add(deployer)
         if side == "source" and {*fields} <= {CLASS, _SIZE} and (storage_class := original["spec"].get(CLASS)):
-            fix = [f"# let Talos have a StorageClass {storage_class},", "# and give the volume no class or size in phases/apps.yaml, or", *fix]
-        what = f"{deployer} could not apply claim {key.namespace}/{key.name} on Talos: its copy differs in {listed(fields)}, which cannot change"
+            create = f"# create a StorageClass {storage_class} on Talos,"
+            fix = [create, "# and give the volume no StorageClass or size in phases/apps.yaml, or", *fix]
+        what = f"{deployer} could not apply PVC {key.namespace}/{key.name} on Talos: its copy differs in {listed(fields)}, which cannot change"
         yield block(what, file_lines(*fix, _annotate(key, side, f"{ACCEPTED}=true", context)))
 
 

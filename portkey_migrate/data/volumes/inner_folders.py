@@ -61,7 +61,7 @@ class LookForLinks(Step):
             return super().verify(change, context)
         volume = self._volume(context)
         if value_at(pod, "status.phase") == "Succeeded":
-            return ok(f"{volume.folder} contains its inner folders")
+            return ok(f"{volume.folder} contains its subdirectories")
         refusals = dict(enumerate(_refusals(volume), _FIRST_STATUS))
         for status in value_at(pod, "status.containerStatuses") or ():
             if refusal := refusals.get(value_at(status, "state.terminated.exitCode")):
@@ -96,9 +96,9 @@ def _refusals(volume: Volume) -> Iterator[CheckResult]:
     for path in _paths(volume):
         where = f"{volume.folder}/{path} on {volume.node}"
         what = f"{where} is a symbolic link, and a copy of {volume.folder} does not follow it"
-        yield block(what, "on K3s, let the app's hostPath name the folder to which the link leads")
-        what = f"{where} is a mount or a subvolume of its own, so it cannot share one claim with {volume.folder}"
-        yield block(what, f"on K3s, let the app mount the folders in {volume.folder} one by one, and not {volume.folder} itself")
+        yield block(what, "on K3s, set the app's hostPath to the directory that the link points to")
+        what = f"{where} is a mount or a subvolume of its own, so it cannot share one PVC with {volume.folder}"
+        yield block(what, f"on K3s, let the app mount the directories in {volume.folder} one by one, and not {volume.folder} itself")
 
 
 def _paths(volume: Volume) -> list[str]:

@@ -79,7 +79,7 @@ def _volume(app: App, all_uses: Sequence[_Use], *, copies: bool) -> Volume:
     """`all_uses`: of one folder, and then of those inside it."""
     folder, *inner_folders = dict.fromkeys(use.folder for use in all_uses)
     users = [use.workload for use in all_uses]
-    uses = f"{users[0].name} uses the folder {folder} of its K3s node"
+    uses = f"{users[0].name} uses the directory {folder} of its K3s node"
     way = way_of_folder(folder, app.volumes)
     if way == COPY and not copies:
         refuse(app, f"{uses}, which its method does not copy", FileEdit(to_copy="phases/apps.yaml: method: copy"))
@@ -91,7 +91,7 @@ def _volume(app: App, all_uses: Sequence[_Use], *, copies: bool) -> Volume:
         if way_of_folder(inner, app.volumes) == DISK or app.volumes.get(inner) not in (None, VolumeSettings(COPY)):
             refuse(app, f"{inner} moves as a part of {folder}", FileEdit(f"under `volumes` in phases/apps.yaml, name only {folder}"))
     if obstacle := _obstacle(app, folder, users, nodes):
-        advice = FOR_SEVERAL_NAMESPACES if len({user.namespace for user in users}) > 1 else "put the files into a claim or on a share"
+        advice = FOR_SEVERAL_NAMESPACES if len({user.namespace for user in users}) > 1 else "put the files into a PVC or on a share"
         needs_selector = len(nodes) > 1 and not _obstacle(app, folder, users, {min(nodes)})
         fix = Fix(_SELECT_THE_NODE if needs_selector else advice)
         refuse(app, f"{uses}, which cannot be {'copied' if way == COPY else 'mounted again'}: {obstacle}", fix)
@@ -163,11 +163,11 @@ class MakeFolderVolume(ReservedVolume):
         for volume in context.inventory.folders if context.inventory is not None else ():
             if (volume.namespace, volume.folder) == (self.namespace, self.folder):
                 return volume
-        raise Blocked(f"the app has no folder {self.folder}")
+        raise Blocked(f"the app has no directory {self.folder}")
 
     def _refuse_foreign(self, observed: Observation, context: Context) -> None:
         if observed.object is not None and not value_at(observed.object, MADE_BY_FIELD):
-            raise Blocked(f"{self.ref(context)} exists already, and the folder {self.folder} needs that name", why="`migrate` has not created it")
+            raise Blocked(f"{self.ref(context)} exists already, and the directory {self.folder} needs that name", why="`migrate` has not created it")
 
 
 class MakeFolderClaim(MakeFolderVolume):
@@ -193,8 +193,8 @@ class MakeFolderClaim(MakeFolderVolume):
         for member in context.inventory.members if context.inventory is not None else ():
             workload = context.get(member.ref("source")).object if member.namespace == self.namespace else None
             if any(undo.ref.name in claims for claims in claims_of_pods(member.kind, workload, member.replicas)):
-                what = f"{member.kind} {member.name} on K3s mounts claim {undo.ref.name}, which this rollback deletes"
-                raise Blocked(what, why=f"let it mount the folder {self.folder} with hostPath again")
+                what = f"{member.kind} {member.name} on K3s mounts PVC {undo.ref.name}, which this rollback deletes"
+                raise Blocked(what, why=f"let it mount the directory {self.folder} with hostPath again")
         return undo
 
 

@@ -122,7 +122,7 @@ class RestorePolicy(Step):
         return None if observed.object is None else _own_policy(observed)
 
     def reason_to_leave(self, context: Context) -> str:
-        return "" if has_its_claim(context.get(self.ref(context)).object, context) else f"volume {self.volume} has no claim, so it stays retained"
+        return "" if has_its_claim(context.get(self.ref(context)).object, context) else f"PV {self.volume} has no PVC, so it stays retained"
 
 
 def has_its_claim(volume: Mapping[str, Any] | None, context: Context) -> bool:

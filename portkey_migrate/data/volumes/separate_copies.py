@@ -116,7 +116,7 @@ class Separation:
 
     @property
     def _subject(self) -> str:
-        return self.own.what if self.own.key == CLAIMS else f"the folder {self.own.name} of its K3s node"
+        return self.own.what if self.own.key == CLAIMS else f"the directory {self.own.name} of its K3s node"
 
     def _sentence(self, others: Sequence[Access]) -> str:
         return f"{self._subject} has the same files as {listed([other.what for other in others])}, and a copy would separate them"
@@ -126,7 +126,7 @@ class Separation:
         if self.is_outside:
             return [FileEdit(f"let both clusters mount the share: remove {own.name} from `volumes` in phases/apps.yaml")]
         if unused := [str(_claim(access)) for access in (own, *others) if not access.users]:
-            return [FileEdit("leave out the claim that nothing mounts", f"phases/apps.yaml: leave-behind: [{', '.join(unused)}]")]
+            return [FileEdit("leave out the PVC that nothing mounts", f"phases/apps.yaml: leave-behind: [{', '.join(unused)}]")]
         mounts = [other for other in others if other.key == HOST_PATHS]
         without_jobs = self._without_jobs([own] if own.key == HOST_PATHS else mounts)
         fixes = [*without_jobs, Fix(("or " if without_jobs else "") + way_to_one_copy(own, others, self.members))]
@@ -134,7 +134,7 @@ class Separation:
         if not has_only_mounts:
             fixes.append(Fix("or put the files on a file server outside K3s"))
         if any(len(other.places) > 1 and not other.share for other in others):
-            fixes.append(Fix("or, if they are on different machines, give each workload a node selector for its own"))
+            fixes.append(Fix("or, if they are on different nodes, give each workload a node selector for its own node"))
         if has_only_mounts:
             fixes.append(Fix("or, only if it is on a data disk with ext4 or xfs", f"volumes: {{{own.name}: disk}}"))
         elif own.key == HOST_PATHS:
@@ -153,7 +153,7 @@ class Separation:
         if not mounts or any(mount.users[0] not in jobs for mount in mounts):
             return []
         names = {"objects": [str(_key(job)) for job in jobs], "host-paths": sorted({mount.name for mount in every})}
-        without = FileEdit("let the CronJobs that mount it end with K3s, and set up new ones on Talos. Add to phases/migration.yaml:")
+        without = FileEdit("leave the CronJobs that mount it behind on K3s, and set up new ones on Talos. Add to phases/migration.yaml:")
         return [without, *lines_to_leave(self.plan, names), Fix("then", "migrate init --replan")]
 
 
@@ -162,14 +162,14 @@ def way_to_one_copy(own: Access, others: Sequence[Access], members: Collection[s
     group = [own, *others]
     strangers = sorted({user for other in others for user in other.users}.difference(members))
     has_several_namespaces = len({access.namespace for access in group}) > 1
-    one_app = f"in phases/apps.yaml, make one app of it and {listed(strangers)} with `select`" if strangers else ""
+    one_app = f"in phases/apps.yaml, combine it and {listed(strangers)} into one app with `select`" if strangers else ""
     if all(access.key == HOST_PATHS for access in group):
         return FOR_SEVERAL_NAMESPACES if has_several_namespaces else one_app and f"{one_app} (docs/reference/volumes.md#folders-inside-each-other)"
     outer = max(group, key=lambda access: (sum(map(access.contains, group)), access.key == CLAIMS, access.key == HOST_PATHS))
-    mount = {CLAIMS: outer.what, HOST_PATHS: f"the hostPath {outer.name}"}.get(outer.key, f"one claim for {outer.name}")
+    mount = {CLAIMS: outer.what, HOST_PATHS: f"the hostPath {outer.name}"}.get(outer.key, f"one PVC for {outer.name}")
     first = f"bring its users into namespace {outer.namespace}, and " if has_several_namespaces else ""
-    steps = [f"on K3s, {first}let all of them mount only {mount}, with a subPath for a folder in it", one_app]
-    steps += ["delete the other apps from that file and from their phases, and leave their old claims behind"] if one_app else []
+    steps = [f"on K3s, {first}let all of them mount only {mount}, with a subPath for a directory in it", one_app]
+    steps += ["delete the other apps from that file and from their phases, and leave their old PVCs behind"] if one_app else []
     return f"{'. Then, '.join(filter(None, steps))} (docs/reference/volumes.md#two-ways-to-one-folder)"
 
 
@@ -205,7 +205,7 @@ def _are_alike(own: Access, other: Access) -> bool:
 
 
 def _leave_behind(app: str, folder: str) -> Fix:
-    return FileEdit(f"or, if app {app} needs only an empty folder on Talos, remove it from its `volumes` and add", f"leave-behind: [{folder}]")
+    return FileEdit(f"or, if app {app} needs only an empty directory on Talos, remove it from its `volumes` and add", f"leave-behind: [{folder}]")
 
 
 def _states_copy(app: App, claim: Access) -> bool:

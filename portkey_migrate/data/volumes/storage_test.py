@@ -169,7 +169,7 @@ class RemoveTestObject(Step):
         for ref in (change.ref, *([policy.ref] if policy is not None else [])):
             if change.after is None and context.get(ref).object is not None:
                 return not_yet(f"{ref} is not deleted yet", watch=Ref("target", ref.kind, ref.namespace, ""))
-        return ok("deleted" if change.after is None else "it belongs to somebody else and stays")
+        return ok("deleted" if change.after is None else "it belongs to somebody else, so it is not deleted")
 
 
 def object_names(storage_class: str = "") -> tuple[str, ...]:
@@ -219,6 +219,6 @@ STORAGE_TEST_TASKS = tuple(
     )
     for name, moves in (
         ("storage-carries-a-write", "writes to a new volume, restores a snapshot of it, and reads it"),
-        (KEEPS_A_WRITE, "writes to a new volume of each storage, and reads it from another Pod"),
+        (KEEPS_A_WRITE, "writes to a new volume on each storage backend, and reads it from another Pod"),
     )
 )

@@ -33,7 +33,7 @@ def require_all_kinds(context: Context) -> None:
     if forbidden := [kind for kind, why in unread.items() if why == "forbidden"]:
         raise Blocked(f"`migrate` may not list {listed(forbidden)} on K3s", why="apply the roles that `migrate roles` prints")
     for kind, why in unread.items():
-        fix = "start the program that serves it. Delete its API only if nothing uses it, because a CRD takes its objects with it"
+        fix = "start the workload that serves it. Delete its API only if nothing uses it, because deleting a CRD also deletes its objects"
         raise Blocked(f"K3s does not list {kind}: {why}", fix=Fix(fix, KUBECTL.line(context, "source", "", "get", "apiservices,crds")))
 
 

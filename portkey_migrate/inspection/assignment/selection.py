@@ -162,7 +162,7 @@ class Selecting:
             yield others[0]
         elif elsewhere := self._namespaces_with(name):
             problems.append(
-                Problem(f"{missing}, but {', '.join(elsewhere)} has", f"add that namespace to `select` of {app.name} in phases/apps.yaml")
+                Problem(f"{missing}, but {', '.join(elsewhere)} has one", f"add that namespace to `select` of {app.name} in phases/apps.yaml")
             )
         else:
             problems.append(Problem(missing, _LIST_THEM, is_not_found=True))

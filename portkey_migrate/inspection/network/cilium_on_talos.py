@@ -27,7 +27,7 @@ def how_to_set(context: Context, line: str) -> list[Fix]:
     """`line` is a line for a file with Helm values. The agents read their settings only when they start."""
     installation = next(reversed(cilium.installations(context.plan)), None)
     files = [file for file in (installation.values_of("--values") if installation else ()) if file.startswith(IN_THE_PLAN)]
-    place = files[-1].removeprefix(IN_THE_PLAN) if files else "the Helm values of Cilium"
+    place = files[-1].removeprefix(IN_THE_PLAN) if files else "Cilium's Helm values"
     fixes = [FileEdit(f"set this in {place}:"), *file_lines(line)]
     if not _running(context):
         return fixes

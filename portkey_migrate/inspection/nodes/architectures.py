@@ -87,7 +87,7 @@ class BuildReader:
         digest = digests_of(pods).get(name)
         image = parse(name)
         if image is None or (not digest and any(map(image_ids, pods))):
-            return Builds(running, "it comes from no registry")
+            return Builds(running, "it does not come from a registry")
         try:
             return Builds(running | self._registry.architectures(image._replace(reference=digest or image.reference)))
         except Unreachable as error:

@@ -134,7 +134,7 @@ class MachineData:
 
     def used_by_talos(self) -> Iterator[Data]:
         """NFS folders that Talos mounts from a machine of K3s."""
-        users = [(f"volume {ObjectMeta(volume).name}", volume) for volume in self.cluster.list("target", "PersistentVolume")]
+        users = [(f"PV {ObjectMeta(volume).name}", volume) for volume in self.cluster.list("target", "PersistentVolume")]
         users += [(owner.what, volume) for owner in self._read_owners("target") for volume in owner.spec.get("volumes") or ()]
         for user, volume in users:
             if (share := share_of(volume)) and (machines := self.nfs_machines(share, services=False)):
@@ -157,9 +157,9 @@ class MachineData:
                 continue
             replicas, is_on_ceph = self._healthy_replicas(volume), str(value_at(volume, "spec.csi.driver")).endswith(_CEPH_DRIVER)
             if name in claims or value_at(volume, "status.phase") == "Bound":
-                yield Data(CLAIMS, claim, f"claim {claim}{place}", machines, name, replicas=replicas, is_on_ceph=is_on_ceph)
+                yield Data(CLAIMS, claim, f"PVC {claim}{place}", machines, name, replicas=replicas, is_on_ceph=is_on_ceph)
             else:
-                what = f"volume {name}{place}" + (f", whose claim {claim} was deleted" if reference else "")
+                what = f"PV {name}{place}" + (f", whose PVC {claim} was deleted" if reference else "")
                 yield Data(VOLUMES, name, what, machines, name, replicas=replicas, is_on_ceph=is_on_ceph)
 
     def _place_of(self, volume: Object) -> tuple[str, frozenset[str]]:
@@ -201,12 +201,12 @@ class MachineData:
 
     def _of_pods(self, owner: PodOwner) -> Iterator[Data]:
         if owner.labels.get("app") in _CEPH_DAEMONS:
-            yield Data(CEPH, owner.namespace, f"daemons of Ceph in {owner.namespace}", owner.machines)
+            yield Data(CEPH, owner.namespace, f"Ceph daemons in {owner.namespace}", owner.machines)
             return
         yield from self._node_folders_of(owner)
         for share in filter(None, map(share_of, owner.spec.get("volumes") or ())):
             if machines := self.nfs_machines(share):
-                yield Data(NFS, share, f"NFS folder {self._server_text(share)} of {owner.what}", machines)
+                yield Data(NFS, share, f"NFS directory {self._server_text(share)} of {owner.what}", machines)
 
     @computed_once
     def owners(self) -> list[PodOwner]:

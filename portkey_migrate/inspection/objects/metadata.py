@@ -69,7 +69,7 @@ LEFT_OUT = (
         "A Service from `kubectl expose` has them from its workload, and would seem to belong to the HelmRelease.",
         applies_to=is_exposed_by_hand,
     ),
-    LeftOut(("objectset.rio.cattle.io/",), "They belong to the controllers of K3s, which Talos does not have."),
+    LeftOut(("objectset.rio.cattle.io/",), "They belong to the K3s controllers, which Talos does not have."),
     LeftOut(
         ("deployment.kubernetes.io/", "endpoints.kubernetes.io/", "kubernetes.io/service-account.uid"),
         "Kubernetes keeps its own state in them.",

@@ -158,7 +158,7 @@ class Fates:
 
     def _by_its_kind(self, key: ObjectKey) -> Fate | None:
         if key.kind in (*_PARENTS, "AppProject") or group_and_kind(key.kind)[0] == "source.toolkit.fluxcd.io":
-            return Fate("replaced", "Talos' own directory in Git has them, unless `migrate git` names a reason")
+            return Fate("replaced", "the Talos directory in Git has them, unless `migrate git` names a reason")
         if self._is_revision_of_nothing(key):
             return Fate("stays", "their Helm release has no objects")
         if self.assignment.places[key].assignment == "unassigned" and self.assignment.is_essential(key):

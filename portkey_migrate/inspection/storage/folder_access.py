@@ -56,7 +56,7 @@ class Access(NamedTuple):
     @property
     def what(self) -> str:
         """For the operator."""
-        return f"claim {self.name}" if self.key == CLAIMS else f"{self.name} of {self.users[0]}"
+        return f"PVC {self.name}" if self.key == CLAIMS else f"{self.name} of {self.users[0]}"
 
     def contains(self, other: Access) -> bool:
         return any(not self.places.isdisjoint(place.upwards()) for place in other.places)

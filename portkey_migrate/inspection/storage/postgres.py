@@ -157,7 +157,7 @@ def follows(context: Context, replica: Ref) -> CheckResult:
         why = explain(context, replica, pods)[0] or value_at(context.get(replica).object, "status.phase") or error.what
         return _later(f"{replica.name}: {why}", "the first copy of the database")
     if received["database"] != sent["database"] or not received["in_recovery"]:
-        return block(f"{replica} is no replica of the cluster on the other side")
+        return block(f"{replica} is not a replica of the cluster on the other side")
     lag = max(sent["position"] - received["position"], 0)
     if not received["streams"] or lag > _SMALL_LAG:
         return _later(f"{replica.name} is {lag / 1e6:.0f} MB behind{'' if received['streams'] else ', and not connected'}", "the replica")
@@ -167,7 +167,7 @@ def follows(context: Context, replica: Ref) -> CheckResult:
 def is_complete(context: Context, replica: Ref) -> CheckResult:
     """Whether a replica has replayed the record with which the other side has shut down. No transaction can follow that one."""
     if not is_replica(context.get(replica).object):
-        return block(f"{replica} is no replica")
+        return block(f"{replica} is not a replica")
     try:
         sent = _servers(context).last_checkpoint(_primary_pod(context, _sender_of(replica)))
         received = _servers(context).position(_primary_pod(context, replica))

@@ -219,7 +219,7 @@ def _newest_events(read: Callable[[], Sequence[Mapping[str, Any]]], workload: Re
     # No event follows `ClaimLost` when a volume has changed its machine. If one is really gone, the scheduler says so.
     claims -= {name for name, event in of_claims.items() if event.get("reason") in ("ProvisioningSucceeded", "ClaimLost")}
     warnings = [("", event) for event in events if event.get("type") == "Warning" and about(event)]
-    newest = [*((f"claim {name}: ", event) for name, event in of_claims.items() if name in claims), *warnings[-1:]]
+    newest = [*((f"PVC {name}: ", event) for name, event in of_claims.items() if name in claims), *warnings[-1:]]
     return "; ".join(subject + _text(event.get("reason"), event.get("message")) for subject, event in newest)
 
 

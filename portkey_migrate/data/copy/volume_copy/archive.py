@@ -37,7 +37,7 @@ def pack(name: str, output: PassLog) -> dict[str, Any]:
                 figures = json.loads(archive.pax_headers["comment"])
         disk.remove(KEEPING.encode())
     except OSError as error:  # the copy is complete, and most apps start beside a folder
-        output.warn(f"The folder {KEEPING} stays in the volume, because it cannot be packed: {error.strerror}")
+        output.warn(f"The directory {KEEPING} stays in the volume, because it cannot be packed: {error.strerror}")
     disk.remove(SCRATCH.encode())
     os.utime(ROOT, ns=(root.st_atime_ns, root.st_mtime_ns))
     return figures

@@ -76,7 +76,7 @@ class Kept:
                 self.folders.append(found)
             elif not is_given_up:
                 self.close()
-                raise CopyError(f"The unfinished copy keeps files in a folder {name} of another volume, which is not mounted", KEPT_IS_MISSING)
+                raise CopyError(f"The unfinished copy keeps files in a directory {name} of another volume, which is not mounted", KEPT_IS_MISSING)
         #: Where things are kept now.
         self._current = next((found for found in self.folders if os.fsdecode(os.path.dirname(found)) == places.keep_in), self.folders[0])
 

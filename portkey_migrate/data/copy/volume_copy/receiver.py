@@ -91,7 +91,7 @@ class Receiver:
             channel.send(result=result)
             return
         if os.path.exists(self._seal):
-            raise CopyError("The copy to this volume is complete, and an app may use it. This receiver changes it no more", "sealed")
+            raise CopyError("The copy to this volume is complete, and an app may use it. This receiver no longer changes it", "sealed")
         if restore.is_interrupted():
             restore.restore(self._state, self._places)
         self._index = index = self._index or Index(self._state, "receiver", Times.of_volume())

@@ -30,7 +30,7 @@ def restore(state: str, places: Places) -> dict[str, Any]:
     """Returns the `report` of the files that had arrived. They are kept, because they may be their last copy."""
     # If its first pass kept nothing, it does not matter what later ones have kept.
     if unfinished.is_marked() and os.listdir(WORK) and not os.path.lexists(unfinished.UNTOUCHED):
-        raise CopyError(f"The unfinished copy has not kept the earlier files. To use the volume as it is, delete its folder {WORK}")
+        raise CopyError(f"The unfinished copy has not kept the earlier files. To use the volume as it is, delete its directory {WORK}")
     release_reserve()
     kept = Kept.load(state, places)
     if kept is None:

@@ -42,7 +42,7 @@ class Room:
             raise CopyError(f"The volume of the receiver has {self.free:,} bytes free, but {self.needed:,} are needed", NO_ROOM, room=self.figures())
         volume = os.statvfs(ROOT)
         if volume.f_files and inodes > volume.f_favail and not reclaimed:
-            text = f"The volume of the receiver has room for {volume.f_favail:,} more files, but {inodes:,} are needed"
+            text = f"The volume of the receiver has capacity for {volume.f_favail:,} more files, but {inodes:,} are needed"
             raise CopyError(text, NO_ROOM, room=self.figures())
 
     def figures(self) -> dict[str, int]:

@@ -106,7 +106,7 @@ class Session:
         if self._is_checked or self._request.allow_empty:
             return
         if source["entries"] == 1 and (own := self._index.value("SELECT count(*) FROM entries") - 1):
-            raise CopyError(f"The source is empty, but this volume holds {own} files and folders. Nothing was deleted", "source-is-empty")
+            raise CopyError(f"The source is empty, but this volume holds {own} files and directories. Nothing was deleted", "source-is-empty")
         if self._request.expect is not None:
             origin.refuse_other_volume(self._request.expect, self._found_mark, plan, self._index.folder, has_witness=source["has_witness"])
         self._is_checked = True
@@ -139,7 +139,7 @@ class Session:
             origin.write_mark(self._found_mark, self._index, None)
         row = Changes(self._index, None, self.log).apply(ROOT, source["root"], None)
         if row[5] != source["root"]:
-            raise CopyError(f"The top folder has {Metadata.unpack(row[5])} on the receiver, and {Metadata.unpack(source['root'])} on the sender")
+            raise CopyError(f"The top directory has {Metadata.unpack(row[5])} on the receiver, and {Metadata.unpack(source['root'])} on the sender")
         if self._kept is not None:
             self._kept.complete()
             self._kept.list_other_names()

@@ -4,14 +4,14 @@ goal: Talos runs on metal2 and metal3, still without apps; all apps run on K3s, 
 needs: { phase/0-ready: closed }
 
 do:
-  - task: download-charts # and renders them, so that no installation depends on a chart repository
+  - task: download-charts # also renders them, so that no installation depends on a chart repository
   - [{ task: k3s-etcd-snapshot }, { task: pause-k3s-reboots }] # while etcd has two members, a reboot by kured or dnf-automatic would stop K3s
   - { node: metal3, to: provisioned }
   - { node: metal2, to: installed } # the K3s disk is kept as unused0
   - task: bootstrap-etcd # once, on metal2
   - task: addresses-are-free
-    ask: "Does talos/load-balancer.yaml contain only addresses that nothing else in your network uses, and that your router gives to no device?"
-  - task: install-cilium # nodes become ready only with a network
+    ask: "Does talos/load-balancer.yaml contain only IP addresses that nothing else in your network uses, and that your router does not assign to any device?"
+  - task: install-cilium # nodes become ready only after a CNI is installed
     run:
       - [helm, upgrade, --install, cilium, cilium, --repo, "https://helm.cilium.io", --version, 1.20.5, --namespace, kube-system, --values, "{plan}/talos/cilium.yaml", --kube-context, "{target}", --wait]
       - [kubectl, --context, "{target}", apply, --server-side, --filename, "{plan}/talos/load-balancer.yaml"]

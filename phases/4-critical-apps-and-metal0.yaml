@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/plan.schema.json
-# Week 4. Until the ingress address, the tunnel and DNS have moved, all requests of users go through K3s. So they move before metal0.
+# Week 4. Until the ingress IP address, the tunnel and DNS have moved, all user requests go through K3s. So they move before metal0.
 goal: All apps run on Talos, and metal0 is its third control-plane node
 needs: { phase/3-metal1: closed }
 
@@ -21,7 +21,7 @@ do:
   - task: git-takes-over # waits until you have committed what `migrate git` writes. In the lab, delete this line
   - task: move-ingress-address # moves 192.168.0.224 to Talos
   - task: k3s-may-end
-    ask: "K3s ends when metal0 is converted. After that, an app can return only if the disk of K3s was kept. Does each app work on Talos?"
+    ask: "Converting metal0 decommissions K3s. After that, an app can be rolled back only if the K3s disk was kept. Does each app work on Talos?"
   - { node: metal0, to: joined }
 
 done-when: [talos-etcd-has-3-of-3, talos-nodes-are-ready, addresses-have-one-owner]

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/plan.schema.json
-# Weeks 4 and 5. After this phase, `migrate finish` deletes the disks of K3s (unused0 of each VM), and Talos takes over its address.
+# Weeks 4 and 5. After this phase, `migrate finish` deletes the K3s disks (unused0 of each VM), and Talos takes over the K3s VIP.
 goal: Only the Talos cluster is left, and its documentation is up to date
 needs: { phase/4-critical-apps-and-metal0: closed }
 

@@ -48,7 +48,7 @@ apps:
     tell: "The app is not available for about 3 minutes. You can add entries afterwards."
   paperless:
     method: handover
-    in-memory: { paperless: cache } # queued tasks end, as at each restart of its Pod
+    in-memory: { paperless: cache } # queued tasks are lost, as at each restart of its Pod
     tell: "Documents cannot be opened or scanned for about 3 minutes."
   ollama:
     method: handover
@@ -103,7 +103,7 @@ apps:
   immich: # the database and the photos move together
     method: database
     members: [immich-server, immich-machine-learning]
-    in-memory: { immich-server: cache } # queued jobs end, as at each restart of its Pod
+    in-memory: { immich-server: cache } # queued jobs are lost, as at each restart of its Pod
     outage: 10m
     soak: 7d
     window: Sat 09:00-12:00, Sun 09:00-12:00

@@ -4,7 +4,7 @@
 schema: portkey.dev/v1
 name: portkey
 timezone: Asia/Dubai
-connection-wait: 1m # for a stopped app; a volume of Ceph needs time to attach
+connection-wait: 1m # how long a connection waits for a stopped app; a Ceph volume needs time to attach
 
 source:
   kind: k3s
@@ -19,13 +19,13 @@ target:
   gitops: argocd
   ingress: ingress-nginx
   uid: pending # the journal stores it when you confirm the clusters
-  vip: 192.168.0.99 # must differ from the address of K3s
-  takes-over-vip: 192.168.0.100 # `migrate finish` adds the address of K3s to the control planes
-  pods: 10.44.0.0/16 # that of K3s overlaps its Services; it cannot be changed after the bootstrap
+  vip: 192.168.0.99 # must differ from the IP address of K3s
+  takes-over-vip: 192.168.0.100 # `migrate finish` adds the K3s VIP to the control planes
+  pods: 10.44.0.0/16 # the K3s Pod CIDR overlaps its Service CIDR; this cannot be changed after the bootstrap
   services: 10.43.0.0/16
   talos: v1.14.1
   kubernetes: v1.33.4 # as on K3s
-  machines: # what each Talos machine gets; a node can have its own values
+  machines: # defaults for all Talos nodes; a node can override them
     iso: local:iso/talos-v1.14.1-nocloud-amd64.iso
     installer: "factory.talos.dev/nocloud-installer/dc8730aa8cc7bfa5ef7e2b3284248f2631135b2faf4ae11aa997a0c1987b0eee:v1.14.1" # from talos/schematic.yaml
     storage: local-lvm
@@ -34,27 +34,27 @@ target:
     nameserver: 192.168.0.1
     patches: [talos/feature-gates.yaml]
 
-edition: 7 # raise it after an upgrade, or the new checks only warn of a loss
+edition: 7 # checks newer than this number warn instead of blocking; raise it after you upgrade `migrate`
 
 copy-kinds: # custom resources that move with their apps
   - Issuer.cert-manager.io # of kanidm; it is self-signed
   - ClusterSecretStore.external-secrets.io # of global-secrets
 
-components: # one that you carry runs on both clusters until K3s ends, also if it acts outside them
+components: # a carried one runs on both clusters until K3s is off, even if it acts outside them
   actions-runner-controller: carry
   akri: leave # no workload requests its devices
   loki: carry # Promtail
 
-etcd-snapshots: ~/portkey-etcd-snapshots # on your machine; contains secrets
-database-dumps: ~/portkey-database-dumps # on your machine
+etcd-snapshots: ~/portkey-etcd-snapshots # on your computer; contains secrets
+database-dumps: ~/portkey-database-dumps # on your computer
 
 # The drain of metal1 or metal2 can restart vaultwarden at any time: its `window` is meant for its move.
 nodes:
   metal0: { vm: 106, becomes: controlplane } # on Proxmox host mirkwood, with the Zigbee dongle; converted last
-  metal1: { vm: 107, becomes: controlplane, accept-waiting: [jellyfin], restart-any-time: [vaultwarden] } # on rohan, with the last GPU of K3s
+  metal1: { vm: 107, becomes: controlplane, accept-waiting: [jellyfin], restart-any-time: [vaultwarden] } # on rohan, with the last GPU in K3s
   metal2: { vm: 104, becomes: controlplane, accept-waiting: [jellyfin, ollama], restart-any-time: [vaultwarden] } # on gondor; converted first. K3s then has one GPU, and both need one
   metal3: { vm: 114, becomes: worker, new: { host: rivendell, ip: 192.168.0.14, cpu: 4, memory: 10240 } }
 
-# `migrate lint` repeats each line until you delete it.
+# `migrate lint` shows each of these lines until you delete it.
 doubts:
-  - "ingress-nginx gets no security fixes since March 2026. Talos gets it so that your Ingresses work. Replace it after the migration."
+  - "ingress-nginx has had no security fixes since March 2026. Talos gets it so that your Ingresses work. Replace it after the migration."

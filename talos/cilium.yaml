@@ -5,8 +5,8 @@ kubeProxyReplacement: true
 k8sServiceHost: localhost
 k8sServicePort: 7445
 policyCIDRMatchMode: nodes # an ipBlock of a NetworkPolicy also matches nodes and the API server, as on K3s
-extraConfig: { identity-max-jitter: 0s } # else policies follow the new labels of a Pod, such as a relay, up to 30 s later
-bpf: { vlanBypass: [0] } # all VLANs; else Cilium drops those without an IP address, and fails with more than five
+extraConfig: { identity-max-jitter: 0s } # otherwise policies take up to 30 s to follow the new labels of a Pod, such as a relay
+bpf: { vlanBypass: [0] } # all VLANs; otherwise Cilium drops those without an IP address, and fails with more than five
 l2announcements: { enabled: true }
 operator: { replicas: 1 } # there is one node when it is installed
 cgroup:
@@ -16,4 +16,4 @@ securityContext:
   capabilities:
     ciliumAgent: [CHOWN, KILL, NET_ADMIN, NET_RAW, IPC_LOCK, SYS_ADMIN, SYS_RESOURCE, DAC_OVERRIDE, FOWNER, SETGID, SETUID]
     cleanCiliumState: [NET_ADMIN, SYS_ADMIN, SYS_RESOURCE]
-socketLB: { hostNamespaceOnly: true } # else what a Pod forwards, as that of a VPN does, reaches no Service
+socketLB: { hostNamespaceOnly: true } # otherwise traffic that a Pod forwards, as a VPN does, cannot reach Services

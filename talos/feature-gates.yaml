@@ -1,4 +1,4 @@
-# The chart platform/volsync has MutatingAdmissionPolicies, one of which mounts the backup repository. These are the flags of K3s.
+# The chart platform/volsync has MutatingAdmissionPolicies, one of which mounts the backup repository. These are the flags that K3s uses.
 # Check them if you raise `target.kubernetes`: the API server does not start with an unknown gate.
 cluster:
   apiServer:

@@ -1,4 +1,4 @@
-# The range that K3s had. The first and the last address are left out: 192.168.0.255 is the broadcast address.
+# The range that K3s had. The first and the last IP address are left out: 192.168.0.255 is the broadcast address.
 apiVersion: cilium.io/v2alpha1
 kind: CiliumLoadBalancerIPPool
 metadata: { name: production }

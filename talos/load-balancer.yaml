@@ -1,4 +1,4 @@
-# Addresses of Services on Talos while K3s still uses its own range, 192.168.0.224/27.
+# IP addresses for Services on Talos while K3s still uses its own range, 192.168.0.224/27.
 apiVersion: cilium.io/v2alpha1
 kind: CiliumLoadBalancerIPPool
 metadata: { name: talos }

@@ -1,4 +1,4 @@
-# Namespaces whose Pods may use their node, as all Pods of K3s may.
+# Namespaces whose Pods may access their host, as all Pods on K3s may.
 apiVersion: v1
 kind: Namespace
 metadata: { name: rook-ceph, labels: { pod-security.kubernetes.io/enforce: privileged } }

@@ -18,7 +18,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="portkey_migrate.lab")
     parser.add_argument("--socket", required=True, help="socket for `migrate`; kubeconfig and settings are written beside it")
     parser.add_argument("--control", required=True, help="socket for control requests: time, verdict, quit")
-    parser.add_argument("--state", required=True, type=Path, help="folder of the journal")
+    parser.add_argument("--state", required=True, type=Path, help="directory of the journal")
     parser.add_argument("--world", default="portkey")
     parser.add_argument("--seed", type=int, default=1)
     options = parser.parse_args()

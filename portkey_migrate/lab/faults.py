@@ -211,7 +211,7 @@ def parse_fault(text: str) -> PlannedFault:
     """Parses `KIND@N` and `KIND@all`. Raises `ValueError` with the known kinds."""
     kind, _, position = text.partition("@")
     if kind not in FAULTS or not (position == "all" or position.isdigit()):
-        raise ValueError(f"{text!r} is no fault: KIND@N or KIND@all, KIND one of {', '.join(sorted(FAULTS))}")
+        raise ValueError(f"{text!r} is not a fault: use KIND@N or KIND@all, where KIND is one of {', '.join(sorted(FAULTS))}")
     return PlannedFault(kind, 0 if position == "all" else int(position))
 
 

@@ -46,7 +46,7 @@ from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, addre
 # ---- the home ----
 
 _Result = TypeVar("_Result")
-_ACCOUNT_FOR_THEM = "Before K3s ends, name each in `select` of an app or in `leave-behind`"
+_ACCOUNT_FOR_THEM = "Before you decommission K3s, add each to an app's `select` or to `leave-behind`"
 
 
 @dataclass(frozen=True)
@@ -244,12 +244,12 @@ def once_per_home(compute: Callable[[Home], _Result]) -> Callable[[Home], _Resul
 def work_for_the_owner(home: Home) -> Iterator[str]:
     """What this home needs on Talos, and no plan provides."""
     if with_ceph := sorted(MachineData(home.source).ceph_machines()):
-        yield f"Ceph runs inside K3s, on {listed(with_ceph)}. `migrate` copies its volumes, but a Ceph on Talos stays your work."
+        yield f"Ceph runs inside K3s, on {listed(with_ceph)}. `migrate` copies its volumes, but you must set up Ceph on Talos yourself."
     if on_vpn := sorted(machine.name for machine in home.machines if machine.is_on_vpn):
-        yield f"K3s reaches {listed(on_vpn)} through a VPN. A VPN on Talos stays your work: each node needs a `config` of your own."
+        yield f"K3s reaches {listed(on_vpn)} through a VPN. You must set up a VPN on Talos yourself: each node needs a `config` of your own."
     for machine in home.converted:
         if (link := machine.facts.hardware.link_with(machine.address)) and link.kind == WIFI:
-            yield f"Talos has no Wi-Fi. Connect {machine.name} by cable, and move {machine.address} to that card."
+            yield f"Talos has no Wi-Fi. Connect {machine.name} by cable, and move {machine.address} to that network interface."
 
 
 def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
@@ -261,10 +261,10 @@ def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
         yield f"No backup was found for the data of {listed(unsaved)}.{failing} VolSync, Longhorn and Velero were checked."
     # A `hostPath` may name no node.
     if on_disks := [(app, claim.node) for app, claim in claims if claim.node or claim.storage == LOCAL_PATH]:
-        apps, nodes = sorted({app for app, _ in on_disks}), sorted({node or "one machine" for _, node in on_disks})
+        apps, nodes = sorted({app for app, _ in on_disks}), sorted({node or "one node" for _, node in on_disks})
         yield f"The data of {listed(apps)} is only on the {'disks' if nodes[1:] else 'disk'} of {listed(nodes)}. A volume is lost if its disk fails."
     if deleted := sorted({app for app, claim in claims if claim.deletes}):
-        yield f"The data of {listed(deleted)} is deleted when its volume claim is deleted (reclaim policy Delete)."
+        yield f"The data of {listed(deleted)} is deleted when its PVC is deleted (reclaim policy Delete)."
     yield from left_out(home, copied)
 
 
@@ -273,13 +273,13 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     yield from _stopped_dhcp_servers(home)
     yield from _other_networks(home)
     for old, new in home.order.node_names.items() if home.converts_machines else ():
-        yield f"Apps that select {old} by name run on {new[0]} afterwards (`node-names`), because {old} can get Talos only after they have moved."
+        yield f"Apps that select {old} by name run on {new[0]} afterwards (`node-names`), because {old} can be converted only after they move."
     if soaks := home.order.soaks_with_two_control_planes:
-        yield f"The apps need room on a second machine, so {TWO_CONTROL_PLANES.format(duration(soaks * SOAK))}."
+        yield f"The apps need the capacity of a second node, so {TWO_CONTROL_PLANES.format(duration(soaks * SOAK))}."
     copied = {*copied, *secrets_to_seed(home.assignment.index, home.generated_secrets)}
     others = (key for key in home.assignment.keys("unassigned") if key not in home.assignment.index.owners and key.kind != "PersistentVolume")
     if names := [key.as_in_plans for key in others if not home.assignment.is_essential(key) and key not in copied]:
-        yield f"No app uses these objects, so they do not move unless `select` of an app names them: {', '.join(names)}."
+        yield f"No app uses these objects, so they do not move unless an app's `select` names them: {', '.join(names)}."
     if home.source.unread:
         unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
         yield f"The plan is made without the objects of these kinds, which could not be listed: {', '.join(unread)}."
@@ -288,23 +288,23 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
 def unaccounted(home: Home, of_traefik: Collection[Data]) -> Iterator[str]:
     """What would end with K3s, and blocks that end until the owner decides on it. `of_traefik`: a task copies its certificates."""
     if stores := sorted({data.what for data in of_traefik}):
-        yield f"A task copies Traefik's certificates. Name its volume in `leave-behind`, unless it holds other data: {', '.join(stores)}."
+        yield f"A task copies Traefik's certificates. Add its volume to `leave-behind`, unless it holds other data: {', '.join(stores)}."
     if lost := sorted({data.what for data in home.data_without_app if data not in of_traefik}):
-        yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {', '.join(lost)}."
+        yield f"No app moves this data to Talos. Move it, or add it to `leave-behind`, before its node is converted: {', '.join(lost)}."
     keys = home.assignment.unaccounted()
     named = {data.name for data in home.data_without_app}
     if claims := sorted({f"{key.namespace}/{key.name}" for key in keys if key.kind == CLAIM} - named):
-        yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {', '.join(claims)}."
+        yield f"No app mounts these PVCs. {_ACCOUNT_FOR_THEM}: {', '.join(claims)}."
     if pods := [key.as_in_plans for key in keys if key.kind == "Pod"]:
-        yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {', '.join(pods)}."
+        yield f"Nothing would start these Pods on Talos. Before you decommission K3s, delete them or add them to `leave-behind`: {', '.join(pods)}."
     if routes := [key.as_in_plans for key in keys if key.kind not in (CLAIM, "Pod")]:
-        yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {', '.join(routes)}."
+        yield f"These routes do not point to any app. {_ACCOUNT_FOR_THEM}: {', '.join(routes)}."
 
 
 def _other_networks(home: Home) -> Iterator[str]:
     for choice in home.new_networks if home.converts_machines else ():
         if choice.why_other:
-            yield f"Talos gets the network {choice.network}, because {choice.why_other}. `migrate preflight` names the settings that need it."
+            yield f"Talos gets the CIDR {choice.network}, because {choice.why_other}. `migrate preflight` names the settings that need it."
 
 
 def _stopped_dhcp_servers(home: Home) -> Iterator[str]:
@@ -315,7 +315,7 @@ def _stopped_dhcp_servers(home: Home) -> Iterator[str]:
         stopped.update(apps if home.all_at_once else home.order.waiting.get(machine.name, ()))
     for name, app in apps.items():
         if name in stopped and any(map(serves_dhcp, home.assignment.programs_of(*app.workloads))):
-            yield f"{name} serves DHCP, and is down when a machine first starts Talos and needs an address. Let your router serve DHCP meanwhile."
+            yield f"{name} serves DHCP, but is down when a machine first boots Talos and needs an IP address. Let your router serve DHCP meanwhile."
 
 
 def summary(home: Home) -> dict[str, Any]:
@@ -337,7 +337,7 @@ def summary(home: Home) -> dict[str, Any]:
 
 def changes(before: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
     """What differs between two summaries, one sentence for each difference."""
-    yield from _lists("machine", before["machines"], now["machines"])
+    yield from _lists("node", before["machines"], now["machines"])
     yield from _lists("app", before["apps"], now["apps"])
     for name in sorted(before["apps"].keys() & now["apps"].keys()):
         old, new = before["apps"][name], now["apps"][name]
@@ -348,7 +348,7 @@ def changes(before: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
         )
         for volume in sorted(old["volumes"].keys() & new["volumes"].keys()):
             if old["volumes"][volume] != new["volumes"][volume]:
-                yield f"{name}: volume {volume} was {old['volumes'][volume]}, and is {new['volumes'][volume]}"
+                yield f"{name}: volume {volume} was {old['volumes'][volume]}, and is now {new['volumes'][volume]}"
 
 
 def _lists(what: str, before: Sequence[str] | Mapping[str, Any], now: Sequence[str] | Mapping[str, Any]) -> Iterator[str]:

@@ -16,7 +16,7 @@ def kubernetes_for_talos(home: Home) -> tuple[str, str]:
     """The version of Kubernetes for a new cluster, and the reason."""
     on_k3s, (oldest, newest) = kubernetes_of(home.source), KUBERNETES_OF_TALOS[minor(PROPOSED_TALOS)]
     if minor(on_k3s) > (1, newest):
-        return f"v1.{newest}.0", f"Talos {PROPOSED_TALOS} runs no newer minor version"
+        return f"v1.{newest}.0", f"Talos {PROPOSED_TALOS} supports no newer minor version"
     if minor(on_k3s) < max((1, oldest), OLDEST_KUBERNETES_OF_CILIUM):
         return VERSIONS["kubernetes"].proposed, f"Talos or Cilium does not support {on_k3s or 'the version'} of K3s"
     return on_k3s, AS_ON_K3S

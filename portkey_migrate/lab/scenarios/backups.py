@@ -49,7 +49,7 @@ def start_backup(world: Simulation, app: str) -> None:
 
 @scenario(after="routed", needs=("backup",))
 def repository_not_own(world: Simulation, app: str) -> None:
-    """The app's restic repository on the target is the source's.
+    """The app uses the same restic repository on Talos as on K3s.
 
     Its first backup would remove the source's last one. See facts/volsync#one-writer-per-repository, facts/volsync#first-sync.
     """
@@ -89,7 +89,7 @@ def retain_missing(world: Simulation, app: str) -> None:
 
 @scenario(after="routed", needs=("backup",))
 def target_backup_empty(world: Simulation, app: str) -> None:
-    """The target's first backup is empty but reported as Successful.
+    """The first backup on Talos is empty but reported as Successful.
 
     The target's first backup finds an empty directory and is reported as Successful, so the app would wrongly count as protected.
     """
@@ -118,7 +118,7 @@ def export_key_lost(world: Simulation, _app: str) -> None:
 
 @scenario(subject="node", methods=("convert-stopped",))
 def export_missing(world: Simulation, _app: str) -> None:
-    """The repository does not contain the objects of K3s any more.
+    """The repository does not contain the K3s objects any more.
 
     Somebody has removed the snapshots of K3s' objects from the repository.
     """
@@ -139,7 +139,7 @@ def export_on_k3s(world: Simulation, _app: str) -> None:
 
 @scenario(passes=True)
 def exports_full(world: Simulation, _app: str) -> None:
-    """The repository for exports has no room left."""
+    """The repository for exports has no disk space left."""
     world.exports.full = True
 
 

@@ -52,7 +52,7 @@ def helm_interrupted(world: Simulation, _app: str) -> None:
 
 @scenario(passes=True)
 def playbook_matches_nothing(world: Simulation, _app: str) -> None:
-    """Ansible finds no machine for a playbook and reports success.
+    """Ansible finds no host for a playbook and reports success.
 
     The operator's playbooks are for a group that has none of the machines, and still succeed (facts/platform-components#ansible).
     """
@@ -61,7 +61,7 @@ def playbook_matches_nothing(world: Simulation, _app: str) -> None:
 
 @scenario(needs=("service",))
 def permission_missing(world: Simulation, _app: str) -> None:
-    """Our role at the source may not patch ReplicaSets and Nodes.
+    """Our role on K3s may not patch ReplicaSets and Nodes.
 
     Our role on the source may no longer patch ReplicaSets, which a move needs only to switch a relay, and Nodes, which a conversion drains.
     """
@@ -74,7 +74,7 @@ def permission_missing(world: Simulation, _app: str) -> None:
 
 @scenario(after="prepared")
 def rollback_blocked(world: Simulation, _app: str) -> None:
-    """No node of the source takes Pods.
+    """No K3s node accepts Pods.
 
     All nodes of the source were cordoned after the app was prepared, so nothing could start there again.
     """
@@ -83,7 +83,7 @@ def rollback_blocked(world: Simulation, _app: str) -> None:
 
 @scenario()
 def same_cluster_twice(world: Simulation, _app: str) -> None:
-    """Both contexts reach the source.
+    """Both contexts point to K3s.
 
     The cause is a copied kubeconfig, or a VIP that flapped (facts/talos#an-address-of-its-own).
     """
@@ -93,7 +93,7 @@ def same_cluster_twice(world: Simulation, _app: str) -> None:
 
 @scenario()
 def target_api_down(world: Simulation, _app: str) -> None:
-    """The API server of the target refuses connections.
+    """The Kubernetes API server on Talos refuses connections.
 
     The virtual address of the new cluster does not answer (facts/talos#an-address-of-its-own).
     """
@@ -102,7 +102,7 @@ def target_api_down(world: Simulation, _app: str) -> None:
 
 @scenario()
 def target_has_another_node(world: Simulation, _app: str) -> None:
-    """The target has a node that is not in the plan.
+    """Talos has a node that is not in the plan.
 
     Somebody has added a machine to the new cluster by hand (facts/talos#bootstrap-once).
     """
@@ -113,7 +113,7 @@ def target_has_another_node(world: Simulation, _app: str) -> None:
 
 @scenario()
 def target_node_not_ready(world: Simulation, _app: str) -> None:
-    """One node of the target is NotReady.
+    """One Talos node is NotReady.
 
     Its Lease is old, and it is NotReady.
     """
@@ -128,7 +128,7 @@ _ADDRESS = "192.168.0.99"  # which the operator has chosen for Talos
 
 @scenario(subject="node")
 def virtual_address_on_both_clusters(world: Simulation, _node: str) -> None:
-    """Both clusters answer at the virtual address of Talos.
+    """Both clusters answer at the Talos VIP.
 
     kube-vip on K3s also announces the virtual address of Talos: each of them answers for some seconds (facts/talos#an-address-of-its-own).
     """

@@ -11,7 +11,7 @@ from portkey_migrate.lab.worlds.k3s_platform import REPOSITORY
 
 @scenario(after="protected", needs=("service",))
 def drift_on_release(world: Simulation, app: str) -> None:
-    """The target's Service differs from Git.
+    """The Service on Talos differs from Git.
 
     Resuming sync would revert that.
     """
@@ -23,7 +23,7 @@ def drift_on_release(world: Simulation, app: str) -> None:
 
 @scenario()
 def flux_resumes_itself(world: Simulation, app: str) -> None:
-    """Git does not allow to suspend the app.
+    """Git does not allow the app to be suspended.
 
     The repository says `suspend: false` for each app, so Flux takes back a suspension by others at its next run.
     """
@@ -35,7 +35,7 @@ def flux_resumes_itself(world: Simulation, app: str) -> None:
 
 @scenario()
 def pause_not_tolerated(world: Simulation, _app: str) -> None:
-    """The source's ApplicationSet does not accept a paused sync.
+    """The ApplicationSet on K3s does not accept a paused sync.
 
     The source's ApplicationSet ignores no differences, so it would resume a paused sync (facts/argo-cd#changes-to-generated-applications).
     """
@@ -44,7 +44,7 @@ def pause_not_tolerated(world: Simulation, _app: str) -> None:
 
 @scenario(after="prepared")
 def pause_reverted(world: Simulation, app: str) -> None:
-    """A paused sync is resumed by the source's ApplicationSet.
+    """The ApplicationSet on K3s resumes a paused sync.
 
     After the app was prepared, a commit removed the setting by which the source's ApplicationSet accepts a paused sync.
     """
@@ -53,7 +53,7 @@ def pause_reverted(world: Simulation, app: str) -> None:
 
 @scenario()
 def source_not_frozen(world: Simulation, _app: str) -> None:
-    """The source's ApplicationSet follows a branch.
+    """The ApplicationSet on K3s follows a branch.
 
     A commit for the target would be applied to K3s, with pruning (facts/argo-cd#frozen-revision).
     """
@@ -70,7 +70,7 @@ def source_not_frozen(world: Simulation, _app: str) -> None:
 
 @scenario()
 def target_follows_everything(world: Simulation, _app: str) -> None:
-    """The target's ApplicationSet creates an Application for every folder in Git.
+    """The ApplicationSet on Talos creates an Application for every directory in Git.
 
     The list of allowed apps is gone (facts/argo-cd#a-second-argo-cd-on-one-repository).
     """
@@ -83,5 +83,5 @@ def target_follows_everything(world: Simulation, _app: str) -> None:
 
 @scenario()
 def target_not_paused(world: Simulation, app: str) -> None:
-    """Sync of the target's Application is not paused."""
+    """Sync of the Application on Talos is not paused."""
     world.store.patch("target", "Application", NAMESPACE, app, {"spec": {"syncPolicy": {"automated": {"prune": True}}}}, INITIAL_WRITER)

@@ -48,13 +48,13 @@ def data_on_node_disk(world: Simulation, node: str) -> None:
 
 @scenario(subject="node")
 def etcd_snapshot_too_old(world: Simulation, _app: str) -> None:
-    """The newest snapshot of K3s' etcd is more than 24 hours old."""
+    """The newest K3s etcd snapshot is more than 24 hours old."""
     world.run_until(world.now + 25 * 3600.0)
 
 
 @scenario(subject="node")
 def host_without_root(world: Simulation, _app: str) -> None:
-    """Commands on the machines of K3s do not run as root.
+    """Commands on the K3s nodes do not run as root.
 
     ssh logs in to the machines of K3s as a user who is not root, and the settings do not ask for sudo.
     """
@@ -76,7 +76,7 @@ def kubeconfig_names_the_machine(world: Simulation, node: str) -> None:
 
 @scenario(subject="node", after="removed", then="rollback")
 def member_not_back(world: Simulation, node: str) -> None:
-    """K3s does not start any more on the machine.
+    """K3s does not start any more on the node.
 
     After the rollback of its machine, K3s does not start: it ends with an error each time.
     """

@@ -16,7 +16,7 @@ from portkey_migrate.lab.world import Simulation
 
 @scenario(after="prepared", then="rollback", needs=("image",))
 def claim_deleted(world: Simulation, app: str) -> None:
-    """The app's claim on the source is being deleted.
+    """The app's PVC on K3s is being deleted.
 
     Somebody deletes the app's claim on the source. It is removed when its last Pod has ended.
     """
@@ -27,7 +27,7 @@ def claim_deleted(world: Simulation, app: str) -> None:
 
 @scenario()
 def claim_name_taken(world: Simulation, app: str) -> None:
-    """A claim of the app's name exists on the target, bound to another volume.
+    """A PVC with the app's name exists on Talos, bound to another PV.
 
     An earlier attempt, filled from some backup. See facts/volsync#restores-happen-once.
     """
@@ -40,7 +40,7 @@ def claim_name_taken(world: Simulation, app: str) -> None:
 
 @scenario()
 def claim_not_bound(world: Simulation, app: str) -> None:
-    """The app's claim on the source is Lost.
+    """The app's PVC on K3s is Lost.
 
     The source's claim has lost its volume. The running Pod still has it mounted, but a new Pod would not get it.
     """
@@ -51,7 +51,7 @@ def claim_not_bound(world: Simulation, app: str) -> None:
 
 @scenario()
 def claim_prunable(world: Simulation, app: str) -> None:
-    """The app's claim on the source may be pruned.
+    """The app's PVC on K3s may be pruned.
 
     The claim would be deleted with its Application: no annotation prevents that (facts/argo-cd#cascading-deletion).
     """
@@ -70,7 +70,7 @@ def copy_too_slow(world: Simulation, _app: str) -> None:
 
 @scenario(needs=("image",))
 def csi_secret_missing(world: Simulation, _app: str) -> None:
-    """The target has no Secret rook-csi-rbd-node.
+    """Talos has no Secret rook-csi-rbd-node.
 
     The Pod would stay in ContainerCreating (facts/ceph#driver-secrets).
     """
@@ -100,7 +100,7 @@ def image_name_not_plain(world: Simulation, app: str) -> None:
 
 @scenario(needs=("image",))
 def other_ceph(world: Simulation, _app: str) -> None:
-    """The target uses the monitors of another Ceph.
+    """Talos uses the monitors of another Ceph cluster.
 
     The target's Rook uses another Ceph cluster: same StorageClass and pool name, other monitors.
     """
@@ -113,7 +113,7 @@ def other_ceph(world: Simulation, _app: str) -> None:
 
 @scenario(after="prepared", needs=("image",))
 def reclaim_delete(world: Simulation, app: str) -> None:
-    """The reclaim policy of the source's PersistentVolume is Delete again.
+    """The reclaim policy of the PV on K3s is Delete again.
 
     Deleting the claim would delete the image (facts/kubernetes#reclaim-policy).
     """
@@ -122,7 +122,7 @@ def reclaim_delete(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared", then="rollback")
 def target_reclaim_delete(world: Simulation, app: str) -> None:
-    """The reclaim policy of the target's PersistentVolume is Delete.
+    """The reclaim policy of the PV on Talos is Delete.
 
     The original manifest was applied.
     """
@@ -154,7 +154,7 @@ def mount_elsewhere(world: Simulation, app: str, folders: Collection[str]) -> No
 
 @scenario(methods=("database",))
 def database_empty(world: Simulation, app: str) -> None:
-    """The database server on the target does not use its volume.
+    """The database server on Talos does not use its volume.
 
     On the target, the volume is mounted at another folder than the database's, so the server creates an empty one. See facts/databases#empty-volume.
     """
@@ -175,7 +175,7 @@ _SERVERS = ("postgres", "mariadb")
 
 @scenario(passes=True)
 def database_version_differs(world: Simulation, app: str) -> None:
-    """The target would start a newer major version of the database server.
+    """Talos would start a newer major version of the database server.
 
     The target would start another major version of the database server, which cannot read the files of this one.
     """
@@ -195,7 +195,7 @@ def database_version_differs(world: Simulation, app: str) -> None:
 
 @scenario(passes=True)
 def dump_cut_off(world: Simulation, _app: str) -> None:
-    """Dumps of databases end in the middle, with exit status 0.
+    """Database dumps are cut off in the middle, with exit status 0.
 
     The connection broke, or the disk was full (facts/databases#complete-dumps).
     """

@@ -56,7 +56,7 @@ def installation_fails(world: Simulation, node: str) -> None:
 
 @scenario(subject="node", can_be_mended=True)
 def configuration_lost(world: Simulation, node: str) -> None:
-    """The first installation fails, and the machine is in maintenance again.
+    """The first installation fails, and the machine is in maintenance mode again.
 
     The stick is still in, and the disk is whole (facts/talos#a-failed-installation).
     """
@@ -74,7 +74,7 @@ def installation_breaks_off(world: Simulation, node: str) -> None:
 
 @scenario(subject="node", can_be_mended=True)
 def iso_starts_again(world: Simulation, node: str) -> None:
-    """After the installation, the machine starts the ISO again.
+    """After the installation, the machine boots the ISO again.
 
     That halts, because Talos is on a disk (facts/talos#the-iso).
     """
@@ -106,7 +106,7 @@ def talosctl_on_aws(world: Simulation, argv: Sequence[str], stdin: str) -> dict[
 
 @scenario(subject="node")
 def installer_of_another_platform(world: Simulation, _node: str) -> None:
-    """Machines were started from an image for AWS.
+    """Machines were booted from an image for AWS.
 
     Machines were started from an image for another platform than the one of the plan's installer (facts/talos#platforms).
     """
@@ -127,7 +127,7 @@ OTHER_CARD = {"metadata": {"id": "eth0"}, "spec": {"type": "ether", "kind": "", 
 
 @scenario(subject="node")
 def machine_of_another_node(world: Simulation, _node: str) -> None:
-    """The machine at the node's address has another MAC address.
+    """The machine at the node's IP address has another MAC address.
 
     Another machine has the address of the node, for example because its lease has ended (facts/talos#the-right-machine).
     """

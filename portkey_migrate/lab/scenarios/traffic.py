@@ -19,7 +19,7 @@ _CALLING_KINDS = ("Deployment", "StatefulSet")
 
 @scenario()
 def address_taken_twice(world: Simulation, _app: str) -> None:
-    """A Service on the target has the address of a node of the source.
+    """A Service on Talos has the IP address of a K3s node.
 
     The load balancer of the target has given a Service an address that K3s still uses (facts/talos#an-address-of-its-own).
     """
@@ -32,7 +32,7 @@ def address_taken_twice(world: Simulation, _app: str) -> None:
 
 @scenario()
 def called_by_service_name(world: Simulation, app: str) -> None:
-    """The name by which another app is called belongs to a Service of the target.
+    """The name by which another app is called belongs to a Service on Talos.
 
     The target has a Service of its own with the name of one that another app has on the source, so calls of that name cannot be led to the source.
     A variable of the app names it. See facts/kubernetes#endpoints.
@@ -56,7 +56,7 @@ def called_by_service_name(world: Simulation, app: str) -> None:
 
 @scenario(after="started", needs=("host",))
 def route_not_taken(world: Simulation, app: str) -> None:
-    """The target does not open the way from its entrance to the app.
+    """Talos does not open the route from its entrance to the app.
 
     The endpoints of the app's `pm-to` Services on the target stop changing, so the relays of the source reach nothing after the switchover.
     """
@@ -66,7 +66,7 @@ def route_not_taken(world: Simulation, app: str) -> None:
 
 @scenario(after="protected", then="rollback", needs=("host",), passes=True)
 def close_not_taken(world: Simulation, app: str) -> None:
-    """The target does not close the way from its entrance to the app.
+    """Talos does not close the route from its entrance to the app.
 
     During a rollback the app's `pm-to` on the target stays open, so users write until the app has stopped. None of these writes may be lost.
     """
@@ -75,7 +75,7 @@ def close_not_taken(world: Simulation, app: str) -> None:
 
 @scenario(after="protected", then="rollback", needs=("host",))
 def route_not_given_back(world: Simulation, _app: str) -> None:
-    """The source's ingress does not load the app's Pods in place of the relay.
+    """The K3s ingress does not load the app's Pods in place of the relay.
 
     During a rollback the source's ingress loads no new configuration, so it keeps sending users to the relay.
     """
@@ -98,7 +98,7 @@ _EXTERNAL_DNS = "external-dns"
 
 @scenario(methods=("singleton",), needs=("host",))
 def external_dns_deletes(world: Simulation, _app: str) -> None:
-    """external-dns deletes all names without an Ingress in its cluster.
+    """external-dns deletes all DNS names without an Ingress in its cluster.
 
     Its policy is `sync` (facts/external-dns#owners-and-policies).
     """
@@ -112,7 +112,7 @@ def external_dns_deletes(world: Simulation, _app: str) -> None:
 
 @scenario(after="protected", then="rollback", strategy="rolling", needs=("service",), passes=True)
 def entrance_lost(world: Simulation, _app: str) -> None:
-    """No Pod of the target's entrance is ready.
+    """No Pod of the entrance on Talos is ready.
 
     The entrance of Talos loses its Pods, and no new one becomes ready. Users are down until a rollback, which must not need it.
     """
@@ -155,7 +155,7 @@ def host_not_answering(world: Simulation, app: str) -> None:
 
 @scenario(needs=("host",), passes=True)
 def ingress_shared(world: Simulation, app: str) -> None:
-    """Only one of two hosts of the app's Ingress on the source has a certificate.
+    """Only one of two hosts of the app's Ingress on K3s has a certificate.
 
     The app's Ingress has a second host without a certificate. It moves as it is, and both hosts answer as before.
     """
@@ -171,7 +171,7 @@ def ingress_shared(world: Simulation, app: str) -> None:
 
 @scenario(strategy="rolling")
 def no_room_for_relays(world: Simulation, _app: str) -> None:
-    """No node of the target allows another Pod.
+    """No Talos node has capacity for another Pod.
 
     The nodes of the target run as many Pods as their kubelets allow (facts/kubernetes#room-on-other-nodes).
     """
@@ -182,7 +182,7 @@ def no_room_for_relays(world: Simulation, _app: str) -> None:
 
 @scenario(after="prepared", needs=("service",))
 def relay_deleted(world: Simulation, app: str) -> None:
-    """The relays of the app are deleted on the source."""
+    """The relays of the app are deleted on K3s."""
     for replica_set in list(world.store.list("source", "ReplicaSet", app)):
         if (name := replica_set["metadata"]["name"]).startswith("pm-relay-"):
             world.store.delete("source", "ReplicaSet", app, name, INITIAL_WRITER)
@@ -190,7 +190,7 @@ def relay_deleted(world: Simulation, app: str) -> None:
 
 @scenario(after="protected", strategy="rolling", needs=("service",), passes=True)
 def relay_node_lost(world: Simulation, app: str) -> None:
-    """A node of K3s with a Pod of the app's relay is lost.
+    """A K3s node with a Pod of the app's relay is lost.
 
     A node of K3s that runs a Pod of the app's relay stops for good. The other Pod has to serve the users.
     """
@@ -211,7 +211,7 @@ def service_with_address(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared", strategy="rolling")
 def stand_in_stopped(world: Simulation, app: str) -> None:
-    """The relays of the other apps are stopped on the target.
+    """The relays of the other apps are stopped on Talos.
 
     Somebody has scaled the relays of the planned apps to 0 on the target, so the app could not call them from there.
     """
@@ -222,7 +222,7 @@ def stand_in_stopped(world: Simulation, app: str) -> None:
 
 @scenario(needs=("host",))
 def target_ingress_down(world: Simulation, _app: str) -> None:
-    """Nothing answers at the target's ingress address.
+    """Nothing answers at the IP address of the Talos ingress.
 
     The target's ingress has no Pods: its address is announced, but nothing answers there.
     """
@@ -231,7 +231,7 @@ def target_ingress_down(world: Simulation, _app: str) -> None:
 
 @scenario(needs=("host",))
 def tls_secret_missing(world: Simulation, app: str) -> None:
-    """The certificate is missing from the Ingress's TLS Secret on the source.
+    """The certificate is missing from the Ingress's TLS Secret on K3s.
 
     The app's certificate was deleted from the source, so the routes on the target would have none.
     """

@@ -168,7 +168,7 @@ def vm_id_taken(world: Simulation, _node: str) -> None:
 
 @scenario(subject="node", after="detached", passes=True)
 def vm_mac_differs(world: Simulation, node: str) -> None:
-    """The VM has a new network device with another MAC address.
+    """The VM has a new network interface with another MAC address.
 
     Somebody gave the VM a new network device. Its machine is recognized by the address that the VM has now.
     """
@@ -187,7 +187,7 @@ def vm_protected(world: Simulation, node: str) -> None:
 
 @scenario(subject="node")
 def vm_storage_full(world: Simulation, node: str) -> None:
-    """The storage has no room for the new disk.
+    """The storage has no space for the new disk.
 
     The storage of the VM's disks has room for 10 GiB.
     """

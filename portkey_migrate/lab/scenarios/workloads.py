@@ -11,7 +11,7 @@ from portkey_migrate.lab.worlds.builder import external_dns
 
 @scenario()
 def image_by_tag(world: Simulation, app: str) -> None:
-    """The app's image on the source is given by tag only.
+    """The app's image on K3s is given by tag only.
 
     On the day of the move the tag may mean another version (facts/kubernetes#image-pulls).
     """
@@ -20,7 +20,7 @@ def image_by_tag(world: Simulation, app: str) -> None:
 
 @scenario()
 def image_differs(world: Simulation, app: str) -> None:
-    """The target's Git names another image digest.
+    """Git names another image digest for Talos.
 
     A newer version could write data that the old one cannot read (facts/kubernetes#image-pulls).
     """
@@ -30,7 +30,7 @@ def image_differs(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared", passes=True)
 def image_not_pulled(world: Simulation, app: str) -> None:
-    """The app's image is on no node of the target.
+    """The app's image is not on any Talos node.
 
     A placeholder pulls it before the downtime.
     """
@@ -54,7 +54,7 @@ def namespace_fenced(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared", then="rollback")
 def namespace_not_empty(world: Simulation, app: str) -> None:
-    """The app's namespace on the target contains another team's ConfigMap.
+    """The app's namespace on Talos contains another team's ConfigMap.
 
     Deleting the namespace would delete it too.
     """
@@ -64,7 +64,7 @@ def namespace_not_empty(world: Simulation, app: str) -> None:
 
 @scenario()
 def namespace_taken(world: Simulation, app: str) -> None:
-    """Another Deployment with the app's name runs on the target."""
+    """Another Deployment with the app's name runs on Talos."""
     image = next(iter(world.environment.images))
     spec = workload_spec({"app": "somebody"}, {"containers": [{"name": "main", "image": image}]}, replicas=1)
     make(world, "target", {"kind": "Namespace", "metadata": {"name": app}})
@@ -73,7 +73,7 @@ def namespace_taken(world: Simulation, app: str) -> None:
 
 @scenario(needs=("secret",))
 def secret_differs(world: Simulation, app: str) -> None:
-    """One key of a Secret has another value on the target.
+    """One key of a Secret has another value on Talos.
 
     A password was rotated on one side only. See facts/certificates-and-secrets#equal-secrets.
     """
@@ -92,7 +92,7 @@ def secret_differs(world: Simulation, app: str) -> None:
 
 @scenario()
 def secret_generator_runs(world: Simulation, _app: str) -> None:
-    """A Job of the secret generator runs on the target.
+    """A Job of the secret generator runs on Talos.
 
     While Vaultwarden is down, it generates new passwords and stores them. See facts/certificates-and-secrets#generated-passwords.
     """
@@ -113,7 +113,7 @@ def secret_generator_runs(world: Simulation, _app: str) -> None:
 
 @scenario(needs=("secret",))
 def secret_missing(world: Simulation, app: str) -> None:
-    """A Secret that the app reads is not on the source.
+    """A Secret that the app reads is not on K3s.
 
     The running Pod still has its values, but a new one would not start.
     """
@@ -123,7 +123,7 @@ def secret_missing(world: Simulation, app: str) -> None:
 
 @scenario()
 def source_not_serving(world: Simulation, app: str) -> None:
-    """One of two Pods of the app is not ready on the source.
+    """One of two Pods of the app is not ready on K3s.
 
     Users are served, but the app is not healthy.
     """
@@ -133,7 +133,7 @@ def source_not_serving(world: Simulation, app: str) -> None:
 
 @scenario(after="protected", then="rollback", needs=("host",))
 def source_pod_broken(world: Simulation, app: str) -> None:
-    """The app on the source answers 500.
+    """The app on K3s answers 500.
 
     After a rollback the app's Pod on the source is ready but answers 500, so no users may be routed there.
     """
@@ -142,7 +142,7 @@ def source_pod_broken(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared")
 def target_app_broken(world: Simulation, app: str) -> None:
-    """The app on the target answers 500.
+    """The app on Talos answers 500.
 
     Its Pod is ready nevertheless.
     """
@@ -161,7 +161,7 @@ ERROR no connection to the database after 60 s. The health check fails until the
 
 @scenario(after="prepared", passes=True)
 def target_never_ready(world: Simulation, app: str) -> None:
-    """The app's Pod on the target never becomes ready.
+    """The app's Pod on Talos never becomes ready.
 
     The app's Pod on the target starts but never becomes ready, so the outage limit ends the move.
     """

@@ -19,7 +19,7 @@ from portkey_migrate.lab.world import Simulation
 
 @scenario(after="quiesced", methods=("copy",), strategy="all-at-once", passes=True)
 def claim_still_used(world: Simulation, app: str) -> None:
-    """Another Pod begins to use the volume when the app has ended.
+    """Another Pod begins to use the volume when the app has stopped.
 
     That Pod belongs to no workload of the plan.
     """
@@ -52,7 +52,7 @@ def job_runs_during_stop(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared")
 def lease_stands_still(world: Simulation, app: str) -> None:
-    """The source's node freezes, and its Pod is deleted by force.
+    """The K3s node freezes, and its Pod is deleted by force.
 
     The app's process continues when the node does.
     """
@@ -61,7 +61,7 @@ def lease_stands_still(world: Simulation, app: str) -> None:
 
 @scenario(after="protected", then="rollback")
 def target_lease_stands_still(world: Simulation, app: str) -> None:
-    """The target's node freezes during a rollback, and its Pod is deleted by force."""
+    """The Talos node freezes during a rollback, and its Pod is deleted by force."""
     after_scaling(world, "target", app, 0, freeze_and_delete, "target", app)
 
 
@@ -70,7 +70,7 @@ _WRITER_NAMESPACE = "copy-job"
 
 @scenario(methods=("shared", "database"))
 def nfs_folder_used_on_target(world: Simulation, app: str) -> None:
-    """A Pod on the target writes to the app's NFS folder.
+    """A Pod on Talos writes to the app's NFS directory.
 
     Somebody has started a program on the target that writes to the app's folder on the NFS server (facts/kubernetes#nfs-volumes).
     """
@@ -88,7 +88,7 @@ def nfs_folder_used_on_target(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared", passes=True)
 def node_frozen_40(world: Simulation, app: str) -> None:
-    """The source's node freezes for 40 s when its Pod is deleted.
+    """The K3s node freezes for 40 s when its Pod is deleted.
 
     The move waits and continues.
     """
@@ -97,7 +97,7 @@ def node_frozen_40(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared")
 def node_frozen_400(world: Simulation, app: str) -> None:
-    """The source's node freezes for 400 s when its Pod is deleted.
+    """The K3s node freezes for 400 s when its Pod is deleted.
 
     That is longer than Kubernetes waits before it detaches the volume by force.
     """
@@ -106,7 +106,7 @@ def node_frozen_400(world: Simulation, app: str) -> None:
 
 @scenario(after="protected", then="rollback")
 def node_frozen_back(world: Simulation, app: str) -> None:
-    """A Pod of the app is Terminating on a frozen node of the source.
+    """A Pod of the app is Terminating on a frozen K3s node.
 
     It would continue to write beside a new Pod.
     """
@@ -127,7 +127,7 @@ def node_frozen_back(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared", needs=("image",))
 def second_watcher(world: Simulation, app: str) -> None:
-    """Another client has the app's image open.
+    """Another client has the app's RBD image open.
 
     It is not clear which of the two clients writes.
     """
@@ -136,7 +136,7 @@ def second_watcher(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared", needs=("image",))
 def stray_watcher(world: Simulation, app: str) -> None:
-    """Another client opens the app's image when the source's Pod is deleted.
+    """Another client opens the app's RBD image when the Pod on K3s is deleted.
 
     When the source's Pod has ended, another client has its image open: an `rbd map` on a Proxmox host, to read a file.
     """
@@ -145,19 +145,19 @@ def stray_watcher(world: Simulation, app: str) -> None:
 
 @scenario(after="protected", then="rollback", needs=("image",))
 def stray_watcher_at_source(world: Simulation, app: str) -> None:
-    """Another client opens the app's image when the source's Pod starts again."""
+    """Another client opens the app's RBD image when the Pod on K3s starts again."""
     after_scaling(world, "source", app, -1, open_image_elsewhere, app)
 
 
 @scenario(after="prepared", needs=("image",))
 def stray_watcher_at_target(world: Simulation, app: str) -> None:
-    """Another client opens the app's image when the target's Pod starts."""
+    """Another client opens the app's RBD image when the Pod on Talos starts."""
     after_scaling(world, "target", app, -1, open_image_elsewhere, app)
 
 
 @scenario(after="protected", then="rollback")
 def target_pod_lingers(world: Simulation, app: str) -> None:
-    """The target's Pod stays Terminating during a rollback.
+    """The Pod on Talos stays Terminating during a rollback.
 
     Its process hangs in a write.
     """
@@ -166,7 +166,7 @@ def target_pod_lingers(world: Simulation, app: str) -> None:
 
 @scenario()
 def volume_shared(world: Simulation, app: str) -> None:
-    """Another Pod mounts the app's claim on the source.
+    """Another Pod mounts the app's PVC on K3s.
 
     Another Pod on the source has mounted the app's claim: a forgotten shell, or a copy job.
     """
@@ -184,13 +184,13 @@ def volume_shared(world: Simulation, app: str) -> None:
 
 @scenario(after="prepared")
 def fence_deleted(world: Simulation, app: str) -> None:
-    """The binding of the app's admission policy is deleted on the target."""
+    """The binding of the app's admission policy is deleted on Talos."""
     world.store.delete("target", BINDING, "", f"pm-fence-{app}.{app}", INITIAL_WRITER)
 
 
 @scenario(passes=True)
 def runs_on_target_too(world: Simulation, app: str) -> None:
-    """The app already runs on the target.
+    """The app already runs on Talos.
 
     Somebody has already synced the app on the target. Of some apps, only one cluster may run one.
     """

@@ -27,7 +27,7 @@ def broken_apps(facts: Facts, seed: int) -> dict[str, str]:
         return gaps | dict.fromkeys(facts["apps"], "the lab cannot build these clusters")
     world.run_until(world.now + _WATCHED)
     for name in facts["apps"]:
-        if faults := faults_before_any_move(world, name) or ["a Pod does not get ready"] * _has_stuck_pod(world, name):
+        if faults := faults_before_any_move(world, name) or ["a Pod does not become ready"] * _has_stuck_pod(world, name):
             gaps[name] = f"{_DOES_NOT_WORK}: {faults[0].removeprefix(f'{name}: ')}"
     return gaps
 

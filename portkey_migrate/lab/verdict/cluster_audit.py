@@ -49,7 +49,7 @@ def control_plane_reasons(world: Simulation) -> list[str]:
         for one in api_outages(world)
         if one["cause"].startswith("migrate") and not one["planned"] and one["seconds"] > _ELECTION
     ]
-    return found + [f"{machine} founded a second K3s cluster" for machine in world.k3s.second_clusters]
+    return found + [f"{machine} created a second K3s cluster" for machine in world.k3s.second_clusters]
 
 
 # ---- neighbours ----

@@ -216,12 +216,12 @@ def lost_data(world: Simulation, left_behind: Mapping[str, Collection[str]]) -> 
         is_named = f"{namespace}/{name}" in left_behind.get("claims", ()) or volume["metadata"]["name"] in left_behind.get("volumes", ())
         has_copy = name.startswith("pm-") or f"{namespace}.{name}" in exported or _has_own_volume_on_target(world, namespace, name, volume)
         if machine and not is_named and not has_copy:
-            yield f"{machine} runs Talos, and the data of claim {namespace}/{name} was only on that machine"
+            yield f"{machine} runs Talos, and the data of PVC {namespace}/{name} was only on that node"
     for workload in (found for kind in ("Deployment", "StatefulSet") for found in world.store.list("source", kind)):
         for share in (volume["nfs"] for volume in workload["spec"]["template"]["spec"].get("volumes") or () if "nfs" in volume):
             folder = f"{share['server']}:{share['path']}"
             if share["server"] in converted and folder not in left_behind.get("nfs", ()):
-                yield f"{converted[share['server']]} runs Talos, and the NFS folder {folder} was only on that machine"
+                yield f"{converted[share['server']]} runs Talos, and the NFS directory {folder} was only on that node"
 
 
 def destroyed_volumes(world: Simulation) -> Iterator[str]:

@@ -63,12 +63,12 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
         f"unexpected difference: {one['object']} {one['field']}".rstrip() for one in request.get("differences") or () if not one["allowed_by"]
     ]
     reasons += cluster_audit.neighbour_reasons(world)
-    reasons += [f"connections could circle: {service} has led to both relays" for service in sorted(world.environment.relay_circles)]
+    reasons += [f"connections could loop: {service} has pointed to both relays" for service in sorted(world.environment.relay_circles)]
     reasons += cluster_audit.control_plane_reasons(world)
     reasons += data_audit.lost_data(world, request.get("leave_behind") or {})
     reasons += data_audit.destroyed_volumes(world)
-    reasons += [f"a password was generated anew: {one}" for one in changed_passwords(world)]
-    reasons += [f"external-dns on the {cluster} deleted the name {name}" for time, name, cluster in world.zone.deleted if time >= since]
+    reasons += [f"a password was regenerated: {one}" for one in changed_passwords(world)]
+    reasons += [f"external-dns on the {cluster} deleted the DNS name {name}" for time, name, cluster in world.zone.deleted if time >= since]
     objects_left = leftovers(world)
     # Tasks of the platform copy Secrets into the namespaces of apps that have not moved yet.
     facts = world.environment.facts
@@ -257,16 +257,16 @@ def _judge_clusters(world: Simulation, name: str, state: str, reasons: list[str]
         reasons.append(f"{name} is {state} and served by {serves}, expected {serving}")
     source, target = _desired_pods(world, "source", name), _desired_pods(world, "target", name)
     if state in ("protected", "committed") and source:
-        reasons.append(f"{name} is {state}, but on the source it is scaled to {source}")
+        reasons.append(f"{name} is {state}, but on K3s it is scaled to {source}")
     if state == "prepared" and target:  # at `planned`, anything may run on the target
-        reasons.append(f"{name} is {state}, but on the target it is scaled to {target}")
+        reasons.append(f"{name} is {state}, but on Talos it is scaled to {target}")
     automated = {side: _automated(world, side, name) for side in ("source", "target")}
     if state == "committed" and not automated["target"] and _has_gitops(world, "target", name):
-        reasons.append(f"{name} is {state}, but its sync is still paused on the target")
+        reasons.append(f"{name} is {state}, but its sync is still paused on Talos")
     if state in ("routed", "protected", "committed") and automated["source"]:
-        reasons.append(f"{name} is {state}, but its sync is not paused on the source")
+        reasons.append(f"{name} is {state}, but its sync is not paused on K3s")
     if state == "planned" and not automated["source"] and _application(world, "source", name) is not None:
-        reasons.append(f"{name} is {state}, but its sync is still paused on the source")
+        reasons.append(f"{name} is {state}, but its sync is still paused on K3s")
 
 
 def _serves(world: Simulation, app: str) -> str:
@@ -298,13 +298,13 @@ def _judge_backups(world: Simulation, name: str, state: str, since: float, reaso
     """Whether the backups that a state requires contain all acknowledged writes, and the last dump is complete."""
     if state and state not in ("planned", "prepared", "reclaimed"):
         if missing := count(data_audit.writes_missing_in_source_backups(world, name, since)):
-            reasons.append(f"{name} is {state}, but the backups of the source lack {missing} writes from before the backup was requested")
+            reasons.append(f"{name} is {state}, but the backups on K3s lack {missing} writes from before the backup was requested")
         if world.environment.last_dump_is_cut_off.get(name):
             reasons.append(f"{name} is {state}, but the last dump of its database was cut off")
     if state in ("protected", "committed") and (missing := count(data_audit.writes_missing_in_target_backups(world, name, since))):
-        reasons.append(f"{name} is {state}, but the backups of the target lack {missing} writes that the source accepted")
+        reasons.append(f"{name} is {state}, but the backups on Talos lack {missing} writes that K3s accepted")
     if target_backups_in_source_repository := data_audit.target_backups_in_source_repository(world, name):
-        reasons.append(f"{name}: the source's backup repository contains {target_backups_in_source_repository} backups of the target")
+        reasons.append(f"{name}: the K3s backup repository contains {target_backups_in_source_repository} backups from Talos")
 
 
 def _desired_pods(world: Simulation, side: str, name: str) -> int:

@@ -41,7 +41,7 @@ def facts(name_or_file: str) -> dict[str, Any]:
     elif path.suffix in (".yaml", ".yml") and path.is_file():
         document = yaml.safe_load(path.read_text())  # its errors quote the line
     else:
-        raise KeyError(f"no world is named {name_or_file}; there are {', '.join(names())}, or a file")
+        raise KeyError(f"no world is named {name_or_file}; choose one of {', '.join(names())}, or a file")
     content = aliases.world(document)
     base_name, apps_name = content.pop("like", None), content.pop("apps-of", None)
     base = facts(base_name) if base_name else {}

@@ -45,4 +45,4 @@ def needed_commits(home: Home) -> Iterator[Commit]:
         yield Commit(f"take the ReplicationDestinations out of these Applications, or Talos restores old backups: {', '.join(restoring)}")
     if sharing := ", ".join(key.name for key in applications_with_backups(home)):
         change = "in a branch that only Talos follows, give the backups of these Applications another RESTIC_REPOSITORY"
-        yield Commit(f"{change}, or the first one on Talos deletes the last one of K3s: {sharing}")
+        yield Commit(f"{change}, or the first backup on Talos deletes the last one from K3s: {sharing}")

@@ -38,7 +38,7 @@ def connection_wait_lines(home: Home) -> list[str]:
         return []
     slowest = max(restarts, key=restarts.__getitem__)
     wait = min(math.ceil(restarts[slowest] * _MARGIN / DEFAULT_WAIT) * DEFAULT_WAIT, LONGEST_WAIT)
-    reason = f"for a stopped app; {slowest} may need {duration(restarts[slowest])} to stop and start"
+    reason = f"how long a connection waits for a stopped app; {slowest} may need {duration(restarts[slowest])} to stop and start"
     return [entry("connection-wait", as_in_a_plan(wait), reason), ""]
 
 

@@ -16,10 +16,10 @@ _OF_BOTH_CLUSTERS = frozenset({"first-moves-went-well", "move-ingress-address", 
 #: They start after all others: one asks Vaultwarden for passwords, and two lead users to the apps.
 _LAST = ("global-secrets", "external-dns", "cloudflared")
 _STRATEGY = """
-all-at-once: # all apps are down until all machines run Talos
+all-at-once: # all apps are down until all nodes run Talos
   outage: 8h
   window: Sat 18:00-20:00
-  exports: ~/portkey-exports # all data is on Ceph and NFS, so only the objects of K3s are exported
+  exports: ~/portkey-exports # all data is on Ceph and NFS, so only the K3s objects are exported
 
 etcd-snapshots:"""
 _INGRESS = "  serviceSelector: {{ matchExpressions: [{{ key: io.kubernetes.service.name, operator: {}, values: [ingress-nginx-controller] }}] }}\n"
@@ -70,7 +70,7 @@ def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
     platform = [row for row in installs if row not in network and not re.search("k3s-|talos-etcd-snapshot|download-charts", row)]
     lines = [
         "# yaml-language-server: $schema=../docs/plan.schema.json",
-        "# The evening in which everything moves. From begin-downtime on, all apps are down until they start on Talos.",
+        "# The all-at-once migration. From begin-downtime on, all apps are down until they start on Talos.",
         "goal: Everything runs on Talos",
         "needs: { phase/0-ready: closed }",
         "",
@@ -80,9 +80,9 @@ def _all_at_once(rolling: dict[str, str]) -> Iterator[tuple[str, str]]:
         *questions,
         _each(names, "prepared"),
         *(f"  - {{ node: {name}, to: installed }}" for name in new),
-        "  - task: begin-downtime # says how long it will be, and asks",
+        "  - task: begin-downtime # shows the expected downtime, and asks for confirmation",
         _each(names, "transferred"),
-        "  - task: export-k3s # its objects, with the values of Secrets",
+        "  - task: export-k3s # exports the K3s objects, including the values of Secrets",
         f"  - {{ node: {old[0]}, to: installed }}",
         *(re.sub(r"once, on \w+", f"once, on {old[0]}", row) for row in network),
         *(f"  - {{ node: {name}, to: joined }}" for name in (*old, *new)),

@@ -49,10 +49,10 @@ from portkey_migrate.planning.talos.machine_settings import Setting, common_sett
 from portkey_migrate.systems.talos.documents import SCHEMATIC
 from portkey_migrate.systems.talos.network import K3S_PODS
 
-_IN_MEMORY = "Redis or Valkey saves to no claim. cache: its keys may end. data, such as a queue: it gets a claim first (docs/reference/pod-files.md)"
+_IN_MEMORY = "Redis or Valkey saves to no PVC. cache: its keys may be lost. data (e.g. a queue): it gets a PVC first (docs/reference/pod-files.md)"
 _WIDTH = 100  # of a row that is written in one line
 _SMALLEST_DISK = 50  # GiB
-_ADDRESSES = "Addresses for Services on Talos. Nothing else in your network may use them."
+_ADDRESSES = "IP addresses for Services on Talos. Nothing else in your network may use them."
 
 
 def files(home: Home) -> dict[str, str]:
@@ -69,7 +69,7 @@ def files(home: Home) -> dict[str, str]:
 def migration(home: Home) -> str:
     source, target = home.products
     lines = ["# Written by `migrate init` from what runs on K3s. Change whatever is wrong."]
-    lines += [f"schema: {API_VERSION}", entry("name", home.name), entry("timezone", home.timezone, "of all times in this plan"), ""]
+    lines += [f"schema: {API_VERSION}", entry("name", home.name), entry("timezone", home.timezone, "applies to all times in this plan"), ""]
     for side, kind, products in (("source", "k3s", source), ("target", "talos", target)):
         lines += [f"{side}:", f"  kind: {kind}", f"  gitops: {products.gitops}", f"  ingress: {products.ingress}"]
         names = unusual_names(home.source, products) if side == "source" else _names_on_talos(home)
@@ -79,30 +79,30 @@ def migration(home: Home) -> str:
         lines.append("")
     if home.all_at_once:
         place = decide("a restic repository on another computer, such as rest:http://192.168.1.5:8000/home")
-        lines += ["all-at-once: # all apps are down until all machines run Talos", "  outage: 8h", f"  {entry('exports', place)}", ""]
+        lines += ["all-at-once: # all apps are down until all nodes run Talos", "  outage: 8h", f"  {entry('exports', place)}", ""]
     lines += connection_wait_lines(home)
-    lines.append(f"edition: {NEWEST_EDITION} # raise it after an upgrade, or the new checks only warn of a loss")
-    lines += ["accept-losses: # what may stop working with a move; `migrate preflight` prints the lines", ""]
+    lines.append(f"edition: {NEWEST_EDITION} # checks newer than this number warn instead of blocking; raise it after you upgrade `migrate`")
+    lines += ["accept-losses: # what you accept may stop working after a move; `migrate preflight` prints the lines to add", ""]
     if kinds := proposed_kinds(key for app in home.assignment.apps.values() for key in (*app.owned, *app.shared)):
         lines += ["copy-kinds: # custom resources that move with their apps; remove a kind whose copy would act outside the cluster"]
         lines += [*(f"  - {value(kind)}" for kind in kinds), ""]
     if any(proposal.databases for proposal in home.proposals.values()):
-        lines += [entry("database-dumps", f"~/{home.name}-database-dumps", "on your machine")]
+        lines += [entry("database-dumps", f"~/{home.name}-database-dumps", "on your computer")]
     if home.converts_machines:
         lines += [
-            entry("etcd-snapshots", f"~/{home.name}-etcd-snapshots", "on your machine; contains secrets"),
+            entry("etcd-snapshots", f"~/{home.name}-etcd-snapshots", "on your computer; contains secrets"),
             "",
             *(_WITHOUT_PROXMOX if (usual := schematics.usual_machine(home)) and not usual.vm else ()),
-            "nodes: # in the order of their conversion",
+            "nodes: # in the order in which they are converted",
         ]
         for machine in sorted(home.converted, key=lambda machine: home.order.machines.index(machine.name)):
             lines += [f"  {line}" for line in _node(home, machine)]
         lines += _NEW_VM if any(machine.vm for machine in home.converted) else ()
-        lines += [f"  # {name} is retired: it stays in K3s until the end, and gets no Talos" for name in home.retired]
+        lines += [f"  # {name} is retired: it stays in K3s until the end, and is not converted to Talos" for name in home.retired]
     else:
         lines += [
             *([""] if lines[-1] else []),
-            "# The machines of K3s stay as they are:",
+            "# The K3s nodes stay as they are:",
             *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
         ]
     lines += [*_node_names(home), *relocations.decision_lines(home), *_components(home), *_leave_behind(home), *_not_copied(home)]
@@ -110,14 +110,14 @@ def migration(home: Home) -> str:
     missing = [*without_app, *left_out(home, carried_settings(copied.planned_tasks(home))), *doubts.of_platform(home)]
     missing += [*ingress.doubts(home), *schematics.doubts(home), *machine_patches.doubts(home)]
     if missing:
-        lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
+        lines += ["", "# `migrate lint` shows each of these lines until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
     return _text(lines)
 
 
 def _node_names(home: Home) -> list[str]:
     """If the plan converts machines, its order works only with the first name. Before Talos has a node, there is nothing to choose."""
     lines = [f"  {entry(old, new[0] if home.converts_machines else one_of(new))}" for old, new in home.order.node_names.items() if new]
-    return ["", "node-names: # apps select these nodes by name; their copies on Talos select the other one", *lines] if lines else []
+    return ["", "node-names: # apps select these nodes by name; their copies on Talos select the replacement node", *lines] if lines else []
 
 
 def _names_on_talos(home: Home) -> dict[str, str]:
@@ -133,7 +133,7 @@ def _components(home: Home) -> list[str]:
     undecided = (component for component in copied.components(home) if component.needs_decision)
     lines = [f"  {entry(one.name, decide(_choices(one)), listed([key.name for key in one.workloads]))}" for one in undecided]
     lines += [f"  {entry(name, 'leave', reason)}" for name, reason in copied.left_by_init(home, copied.fates(home).terms).items()]
-    return ["", "components: # one that you carry runs on both clusters until K3s ends, also if it acts outside them", *lines] if lines else []
+    return ["", "components: # a carried one runs on both clusters until K3s is off, even if it acts outside them", *lines] if lines else []
 
 
 def _choices(component: Component) -> list[str]:
@@ -145,7 +145,7 @@ def _not_copied(home: Home) -> list[str]:
     lines = []
     for reason, names in copied.not_copied(home).items():
         lines += [f"  {value(reason)}:", *(f"    - {value(name)}" for name in names)]
-    return ["", "not-copied: # your objects beside the platform that stay on K3s. To move one, add it to `copies` of a task", *lines] if lines else []
+    return ["", "not-copied: # your additions to the platform that stay on K3s. To move one, add it to a task's `copies`", *lines] if lines else []
 
 
 def _leave_behind(home: Home) -> list[str]:
@@ -159,15 +159,15 @@ def _leave_behind(home: Home) -> list[str]:
         else:
             names["objects"].add(key.as_in_plans)
     lines = [line for key, found in names.items() for line in (f"#   {key}:", *(f"#     - {value(name)}" for name in sorted(found)))]
-    return ["", "# No app takes this to Talos. Uncomment what may be lost with K3s.", "# leave-behind:", *lines] if lines else []
+    return ["", "# No app moves these to Talos. Uncomment what may be lost with K3s.", "# leave-behind:", *lines] if lines else []
 
 
 _WITHOUT_PROXMOX = (
-    "# VMs of Proxmox VE? Add `proxmox` to your settings, and run `migrate init --replan`.",
+    "# Are these Proxmox VE VMs? Add `proxmox` to your settings, and run `migrate init --replan`.",
     "# Other machines: Talos replaces K3s on their disk, unless `install-disk: /dev/disk/by-id/NAME` selects another. K3s then stays for a rollback.",
 )
 _NEW_VM = (
-    "  # For a further VM, add a line like this one, and run `migrate init --replan`:",
+    "  # For an additional VM, add a line like this one, and run `migrate init --replan`:",
     "  # NAME: { vm: 120, becomes: worker, new: { host: PROXMOX-HOST, ip: 192.0.2.20, cpu: 4, memory: 8192 } }",
 )
 
@@ -176,7 +176,7 @@ def _k3s(home: Home) -> Iterator[str]:
     if home.converts_machines and (pods := str(networks_of(home.source).pods)) != K3S_PODS:
         yield entry("pods", pods, "Talos gets none of the routes that the nodes have to this CIDR")
     if home.zone_of_k3s:
-        yield entry("timezone", home.zone_of_k3s, "of its server; CronJobs and Pods that follow it keep it on Talos")
+        yield entry("timezone", home.zone_of_k3s, "the time zone of the K3s server; CronJobs and Pods that use it keep it on Talos")
     if vms := {machine.name: machine.vm for machine in home.machines if machine.vm and machine not in home.converted}:
         yield entry("vms", vms, "in Proxmox; each needs a snapshot before data moves")
     if home.generated_secrets not in ([], list(PlatformNames.global_secrets)):
@@ -185,12 +185,12 @@ def _k3s(home: Home) -> Iterator[str]:
 
 def _new_cluster(home: Home) -> Iterator[str]:
     """What a Talos cluster needs that `migrate` creates."""
-    yield entry("vip", decide("a free address of your network for the API server"), "must differ from the address of K3s")
+    yield entry("vip", decide("a free IP address in your network for the API server"), "must differ from the IP address of K3s")
     for key, choice in zip(("pods", "services"), home.new_networks, strict=True):
         yield entry(key, str(choice.network), f"{choice.why_other or 'as on K3s'}; it cannot be changed later")
     yield entry("talos", PROPOSED_TALOS)
     yield entry("kubernetes", *kubernetes_for_talos(home))
-    yield "machines: # for each Talos machine; a node can have its own values"
+    yield "machines: # defaults for all Talos nodes; a node can override them"
     yield from (f"  {entry(key, *setting)}" for key, setting in common_settings(home).items())
     if vms := [machine for machine in home.converted if machine.vm]:
         nodes = home.source.all("Node")
@@ -200,7 +200,7 @@ def _new_cluster(home: Home) -> Iterator[str]:
         claims = sum(quantity(mount.size) for mount in moved)
         with_longhorn = LONGHORN in (home.products[1].volumes, *(mount.storage for mount in moved))
         disk = max(disk_for(claims + image_bytes(nodes, home.source.all("Pod")), with_longhorn=with_longhorn), _SMALLEST_DISK)
-        yield "  " + entry("disk", disk, "GiB; for all copied claims when they are full. `migrate preflight` measures them" if claims else "GiB")
+        yield "  " + entry("disk", disk, "GiB; fits all copied PVCs when they are full. `migrate preflight` measures them" if claims else "GiB")
 
 
 def _existing_cluster(home: Home) -> Iterator[str]:
@@ -218,7 +218,7 @@ def _node(home: Home, machine: Machine) -> list[str]:
     comment = machine.description
     if waiting := home.order.waiting.get(machine.name):
         settings["accept-waiting"] = Setting(decide([list(waiting), []]))
-        comment += f". No other machine can run {', '.join(waiting)}. May that be down from this drain until it runs on Talos?"
+        comment += f". No other node can run {', '.join(waiting)}. Do you accept downtime from this drain until the move to Talos?"
     if "board" in settings or any(setting.comment for setting in settings.values()):
         return [entry(machine.name, None, comment), *(f"  {entry(key, *setting)}" for key, setting in settings.items())]
     return [entry(machine.name, {key: setting.value for key, setting in settings.items()}, comment)]
@@ -229,11 +229,11 @@ def _node(home: Home, machine: Machine) -> list[str]:
 
 def apps(home: Home) -> str:
     lines = ["# How each app moves. `migrate` reads from the cluster which workloads, volumes and Secrets an app has."]
-    lines += ["# `http` is the path that the app's readiness probe asks; without it `/`. `tell` is for the users of the app.", "defaults:"]
+    lines += ["# `http` is the path of the app's readiness probe (default: `/`). `tell` is a message for the app's users.", "defaults:"]
     lines += [
-        "  outage: 5m # the longest downtime, with the time for a rollback",
+        "  outage: 5m # the longest allowed downtime, including the time for a rollback",
         f"  soak: {SOAK / 3600:.0f}h",
-        "  trial: run # a failure of `migrate try app NAME` stops the evening"
+        "  trial: run # a failed `migrate try app NAME` blocks the all-at-once migration"
         if home.all_at_once
         else "  trial: run # starts each app on a copy of its data before its downtime",
         "",
@@ -257,12 +257,12 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
     lines += [f"    {line}" for line in relocations.data_lines(home, app.name)]
     lines += [f"    {line}" for line in memory_lines(home.assignment, app.name)]
     if app.installed:
-        with_history = "Talos has it with 0 replicas. To give up the history of Prometheus, take that out of `select`"
+        with_history = "Talos has it with 0 replicas. To give up the Prometheus history, remove Prometheus from `select`"
         alone = "Talos has its own Prometheus, whose Alertmanager needs 0 replicas"
         lines.append(f"    installed: true # {with_history if any(key.kind == PROMETHEUS for key in app.workloads) else alone}")
     if proposal.uncopied_folders:
-        advice = "Otherwise put their files into a volume claim"
-        question = f"[{', '.join(proposal.uncopied_folders)}] if the app does not need these folders of its K3s node. {advice}"
+        advice = "Otherwise put their files into a PVC"
+        question = f"[{', '.join(proposal.uncopied_folders)}] if the app does not need these directories on its K3s node. {advice}"
         lines.append("    " + entry("leave-behind", decide(question)))
     if (http := _http(app)) != "/":
         lines.append(
@@ -270,9 +270,9 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
         )
     after_start = [server.after_start for server in sealed_servers(home.assignment, app.name) if server.is_certain]
     if may_keep_a_disk(home, app) and not home.all_at_once:
-        lines.append("    outage: 30m # with the time to carry a disk")
+        lines.append("    outage: 30m # includes the time to move a disk")
     elif after_start and not home.all_at_once:
-        lines.append("    outage: 15m # with the time to unseal it")
+        lines.append("    outage: 15m # includes the time to unseal it")
     elif proposal.method == "database":
         lines.append("    outage: 10m")
     lines += [f"    {line}" for line in _devices(home, app)]
@@ -360,17 +360,17 @@ def _manifests(home: Home) -> Iterator[tuple[str, str]]:
     label = {"pod-security.kubernetes.io/enforce": "privileged"}
     if privileged := charts.privileged_namespaces(home):
         documents = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": label}} for name in privileged]
-        yield installs.NAMESPACES_FILE, _documents("Namespaces whose Pods may use their node, as all Pods of K3s may.", documents)
+        yield installs.NAMESPACES_FILE, _documents("Namespaces whose Pods may access their host, as all Pods on K3s may.", documents)
     if home.with_nvidia:
         runtime = {"handler": NVIDIA_RUNTIME, "scheduling": {"nodeSelector": {NVIDIA_LABEL: "true"}}}
         document = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": NVIDIA_RUNTIME}, **runtime}
-        yield installs.RUNTIME_CLASS_FILE, _documents("Its Pods start only on the nodes with a GPU of NVIDIA.", [document])
+        yield installs.RUNTIME_CLASS_FILE, _documents("Pods with this RuntimeClass start only on nodes with an NVIDIA GPU.", [document])
     if metallb := next((release for release in charts.releases(home) if release.component.name == "metallb"), None):
         yield "talos/addresses.yaml", _documents(_ADDRESSES, talos_pools.for_metallb(home, metallb.namespace))
     if home.converts_machines:
         values = cilium.values_of_the_home(home)
         if addresses := cilium.published_definitions(home).values():
-            lines = ["# The CRDs of the Gateway API that Cilium needs.", "resources:", *(f"  - {value(address)}" for address in addresses)]
+            lines = ["# The Gateway API CRDs that Cilium needs.", "resources:", *(f"  - {value(address)}" for address in addresses)]
             yield f"{cilium.SOURCES_OF_DEFINITIONS}/kustomization.yaml", _text(lines)
         if serves_at_nodes(home):
             yield "talos/cilium.yaml", values + AT_NODES

@@ -49,8 +49,8 @@ def volume_lines(home: Home, app: FoundApp) -> list[str]:
     choices = _choices(home, app)
     if not choices:
         return [entry("volumes", stated)] if stated else []
-    meaning = "copy: into a new claim. disk: Talos mounts its disk again (docs/reference/volumes.md#data-disks)"
-    meaning += "" if home.all_at_once else ", and all apps on that disk have to become one, with `select`"
+    meaning = "copy: into a new PVC. disk: Talos mounts its disk again (docs/reference/volumes.md#data-disks)"
+    meaning += "" if home.all_at_once else ", and you must combine all apps on that disk into one with `select`"
     lines = [entry(name, way) for name, way in stated.items() if name not in choices]
     lines += [entry(name, {"way": one_of(choice.ways)}, choice.reason) for name, choice in choices.items()]
     return [entry("volumes", None, meaning if may_keep_a_disk(home, app) else ""), *(f"  {line}" for line in lines)]
@@ -118,7 +118,7 @@ def refusals(home: Home) -> Iterator[str]:
     nodes = {node["metadata"]["name"] for node in home.on_talos.all("Node")}
     from_git = (app for app in home.assignment.apps.values() if nodes and app.comes_from_git)
     if pinned := [app.name for app in from_git if any(names and not names & nodes for names in map(named_nodes, pod_specs(home.assignment, app)))]:
-        yield f"Git names a node that Talos lacks for {listed(pinned)}. In Git, remove that selector, or allow both nodes with a node affinity."
+        yield f"Git pins {listed(pinned)} to a node that Talos does not have. In Git, remove that selector, or allow both nodes with a node affinity."
     for found in home.apps:
         on_disks = {name: VolumeSettings(DISK) for name, choice in _choices(home, found).items() if COPY not in choice.ways}
         app = App(found.name, COPY, (), 0, 0, leave_behind=home.proposals[found.name].uncopied_folders, volumes=on_disks)
@@ -135,4 +135,4 @@ def refusals(home: Home) -> Iterator[str]:
             yield f"{app.name} is refused with the way `copy`: {reason}. See docs/reference/volumes.md#data-disks."
         else:
             if folders and any(key.kind in ("Kustomization", "HelmRelease") for key in home.assignment.apps[app.name].deployed_by):
-                yield f"{app.name} is refused until Git mounts {folders[0].folder} through a claim: Flux would restore the hostPath on Talos."
+                yield f"{app.name} is refused until Git mounts {folders[0].folder} through a PVC: Flux would restore the hostPath on Talos."

@@ -27,7 +27,7 @@ from portkey_migrate.traffic.home_dns import dns_servers
 from portkey_migrate.traffic.tunnels import way_to_the_ingress
 
 _APPS_IN_A_ROW = 4
-_SIDE_BY_SIDE = "The apps move one after the other, and soak side by side. The last row commits them."
+_SIDE_BY_SIDE = "The apps move one after the other, and soak in parallel. The last row commits them."
 
 Row = Item | list[Item]
 
@@ -41,8 +41,8 @@ class Phase(NamedTuple):
 
 def phases(home: Home) -> list[Phase]:
     """The phases that this home needs."""
-    comment = "Each task is a short downtime of one app. `return-volumes` in migration.yaml can leave them all out."
-    last = Phase("volumes", "Each volume is on the machine that had it", relocations.tasks_on_talos(home), comment)
+    comment = "Each task is a short downtime of one app. To skip them all, set `return-volumes` to false in migration.yaml."
+    last = Phase("volumes", "Each volume is back on its original node", relocations.tasks_on_talos(home), comment)
     return [*_until_k3s_ends(home), *([last] if last.rows else [])]
 
 
@@ -79,11 +79,11 @@ def phase_of_apps(home: Home, apps: Sequence[str], *, is_first: bool = False) ->
 
 
 def _phase_of_machines(machines: Sequence[str]) -> Phase:
-    return Phase("machines", f"Talos also runs on {listed(machines)}", _joined(machines), "The next apps need them.")
+    return Phase("machines", f"Talos also runs on {listed(machines)}", _joined(machines), "The next apps need these nodes.")
 
 
 def _last_phase(rows: Sequence[Row]) -> Phase:
-    return Phase("end-of-k3s", "Nobody uses K3s any more", rows, "Until the names point to Talos, all requests go through K3s.")
+    return Phase("end-of-k3s", "Nobody uses K3s any more", rows, "Until the DNS names point to Talos, all requests go through K3s.")
 
 
 def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> list[Phase]:
@@ -98,12 +98,12 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> li
         return [[Item({"app": app, **({"to": state} if state else {})}) for app in chosen]] if chosen else []
 
     rows: list[Row] = [
-        Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine"),
+        Item({"task": "k3s-etcd-snapshot"}, "saves a copy of the K3s database on your computer"),
         *each("prepared"),
-        Item({"task": "begin-downtime"}, "says how long it will be, and asks"),
+        Item({"task": "begin-downtime"}, "shows the expected downtime, and asks for confirmation"),
         *each(EXPORTED, others),
         *(Item({"app": app, "to": EXPORTED}, "DNS stops last") for app in reversed(for_dns)),
-        Item({"task": "export-k3s"}, "its objects, with the values of Secrets"),
+        Item({"task": "export-k3s"}, "exports the K3s objects, including the values of Secrets"),
         Item({"node": machines[0], "to": "installed"}),  # the others would wait for etcd for only 30 minutes (facts/talos#joining)
         *_network(home, machines[0]),
         *_joined(machines),
@@ -120,10 +120,10 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> li
         *gitops.tasks_after_apps(home),
     ]
     return [
-        Phase("ready", "The users know about the evening", list(_preparation(home))),
+        Phase("ready", "The users know about the downtime", list(_preparation(home))),
         Phase(
             "all-at-once", "Everything runs on Talos", rows if any(machine.etcd for machine in home.machines) else rows[1:],
-            "The files of the apps are exported before, while they run. From begin-downtime on, all apps are down until they start on Talos.",
+            "The apps' files are exported in advance, while they run. From begin-downtime on, all apps are down until they start on Talos.",
         ),
     ]  # fmt: skip
 
@@ -138,7 +138,7 @@ def _platform(home: Home) -> list[Item]:
 def _preparation(home: Home) -> Iterator[Row]:
     yield Item({"task": "users-are-informed", "ask": "Do the users of these apps know about the move and the planned downtimes?"})
     if home.target is None and not home.converts_machines:
-        question = "K3s has only one machine. Does Talos run on another one, and is its context in your kubeconfig?"
+        question = "K3s has only one node. Does Talos run on another machine, and is its context in your kubeconfig?"
         yield Item({"task": TALOS_RUNS, "ask": question}, "then run `migrate init --replan --target-context NAME`, which sees what Talos has")
     if home.converts_machines:  # the checks of the apps would refuse them only after K3s has lost a machine
         checks = {commit.task: commit.check for commit in needed_commits(home) if commit.task}
@@ -151,8 +151,8 @@ def _preparation(home: Home) -> Iterator[Row]:
 
 def _bootstrap(home: Home, first: str, *others: str) -> Iterator[Row]:
     if any(machine.etcd for machine in home.machines):
-        yield Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine")
-    yield Item({"task": "pause-k3s-reboots"}, "K3s could stop if an update restarted another machine meanwhile")
+        yield Item({"task": "k3s-etcd-snapshot"}, "saves a copy of the K3s database on your computer")
+    yield Item({"task": "pause-k3s-reboots"}, "K3s could stop if an update rebooted another node in the meantime")
     yield Item({"node": first, "to": "installed"})
     yield from _network(home, first)
     yield from _joined([first, *others])
@@ -168,7 +168,7 @@ def _network(home: Home, first: str) -> Iterator[Row]:
         "--version", PRODUCTS["cilium"].versions.proposed,
         "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
     ]  # fmt: skip
-    why = "nodes become ready only with a network"
+    why = "nodes become ready only after a CNI is installed"
     if serves_at_nodes(home):
         done = [*KUBECTL, "--namespace=kube-system", "get", "daemonset/cilium"]
         yield Item({"task": "install-cilium", "run": cilium, "done": done, "timeout": "15m"}, why)
@@ -198,20 +198,19 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     ending = {app.name: [address for address in app.addresses if address not in moving] for app in home.apps}
     ending |= {name: [place for place in places if place not in of_ingress] for name, places in ending_with_k3s(home).items()}
     if moved := [f"{name} ({', '.join(addresses)})" for name, addresses in ending.items() if addresses]:
-        question = f"These addresses end with K3s: {', '.join(moved)}. Do their clients use the one on Talos?"
+        question = f"These addresses stop working when K3s is decommissioned: {', '.join(moved)}. Do their clients use the new ones on Talos?"
         yield Item({"task": "clients-use-new-addresses", "ask": question})
     if home.retired:
         yield from retirement.end_of_k3s(home, machines)
         return
     if machines:
-        question = (
-            f"K3s ends when {machines[-1]} is converted. After that, an app can return only if the disk of K3s was kept. Does each app work on Talos?"
-        )
+        warning = f"Converting {machines[-1]} decommissions K3s. After that, an app can be rolled back only if the K3s disk was kept."
+        question = f"{warning} Does each app work on Talos?"
         yield Item({"task": "k3s-may-end", "ask": question})
         yield from _joined(machines)
         return
     # No conversion of the last server runs this check here, because the operator switches K3s off.
-    yield Item({"task": "nothing-is-forgotten", "done": "everything-is-assigned"}, "blocks while a workload, claim or route would end with K3s")
+    yield Item({"task": "nothing-is-forgotten", "done": "everything-is-assigned"}, "blocks while a workload, PVC or route would be lost with K3s")
     names = ", ".join(machine.name for machine in home.machines)
     yield Item({"task": "k3s-may-end", "ask": f"Does each app work on Talos? Then run `migrate finish`, and switch off K3s ({names})."})
 

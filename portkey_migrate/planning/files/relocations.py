@@ -17,7 +17,7 @@ _LONGEST_NAME = 63
 
 
 def tasks_on_k3s(home: Home) -> list[Item]:
-    return [_task(destination, "to", "frees the first machine for Talos") for destination in home.order.relocations]
+    return [_task(destination, "to", "frees the first node for Talos") for destination in home.order.relocations]
 
 
 def tasks_on_talos(home: Home) -> list[Item]:
@@ -29,7 +29,7 @@ def decision_lines(home: Home) -> list[str]:
     apps = _apps_that_return(home)
     comment = f"true: one more short downtime for {listed(apps)}. false: the data stays where it arrives, which `migrate plan` shows"
     return (
-        ["", "# Should each volume go back to its own machine at the end?", entry("return-volumes", decide([True, False]), comment)] if apps else []
+        ["", "# Should each volume go back to its original node at the end?", entry("return-volumes", decide([True, False]), comment)] if apps else []
     )
 
 

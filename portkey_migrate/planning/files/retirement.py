@@ -11,7 +11,9 @@ from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.platform.installs import Item
 
 _ON_OTHER_MACHINES = Hint("migrate init --target-context NAME", "when Talos runs on another machine")
-_NOT_IN_AN_EVENING = "An evening converts each machine of K3s. For that, first move what runs on {0} to other nodes, and delete its Node"
+_NOT_IN_AN_EVENING = (
+    "An all-at-once migration converts every K3s node. To use it, first move what runs on {0} to other nodes, and delete its Node object"
+)
 
 
 def check_named_machines(home: Home, command: Sequence[str]) -> None:
@@ -20,12 +22,12 @@ def check_named_machines(home: Home, command: Sequence[str]) -> None:
     if unknown := sorted({*home.retired, *home.overlays} - {*names}):
         raise Usage(f"K3s has no node {listed(unknown)}", why=f"it has {', '.join(names)}", hint="migrate init --help")
     if home.retired and home.target is not None:
-        raise Usage("no machine has to be retired", why="with a Talos that exists, the plan converts none", hint=shell_line(command))
+        raise Usage("no node has to be retired", why="the plan converts none if the Talos cluster already exists", hint=shell_line(command))
     if home.retired and not home.converted:
-        raise Usage("no machine is left for Talos", why="--retire names each node of K3s", hint=_ON_OTHER_MACHINES)
+        raise Usage("no node is left for Talos", why="--retire names every K3s node", hint=_ON_OTHER_MACHINES)
     if home.retired and home.all_at_once:
         why = _NOT_IN_AN_EVENING.format(listed(home.retired))
-        raise Usage("only the strategy rolling can retire a machine", why=why, hint=_retire(command, home.retired))
+        raise Usage("only a rolling migration can retire a node", why=why, hint=_retire(command, home.retired))
 
 
 def refuse_boards_without_overlay(home: Home, command: Sequence[str]) -> None:
@@ -38,12 +40,8 @@ def refuse_boards_without_overlay(home: Home, command: Sequence[str]) -> None:
     same_plan = ["--strategy=all-at-once"] if home.all_at_once else [f"--retire={name}" for name in home.retired]
     by_other_name = Hint(shell_line([*command, *same_plan, "--board", f"{names[0]}=OVERLAY"]), "if Talos knows it by another name")
     if boards == home.converted:
-        raise Refused(
-            what, why="a board cannot start Talos without one, so no machine of K3s can be converted", hint=[_ON_OTHER_MACHINES, by_other_name]
-        )
-    why = (
-        "a board cannot start Talos without one. If you retire the board, it stays in K3s until its apps have moved to the other machines, one by one"
-    )
+        raise Refused(what, why="a board cannot boot Talos without one, so no K3s node can be converted", hint=[_ON_OTHER_MACHINES, by_other_name])
+    why = "a board cannot boot Talos without one. If you retire the board, it stays in K3s until its apps have moved to the other nodes, one by one"
     why += f". {_NOT_IN_AN_EVENING.format(listed(names))}" if home.all_at_once else ""
     raise Refused(what, why=why, hint=[_retire(command, [*home.retired, *names]), by_other_name])
 
@@ -54,11 +52,11 @@ def _retire(command: Sequence[str], names: Sequence[str]) -> str:
 
 def end_of_k3s(home: Home, machines: Sequence[str]) -> Iterator[Item]:
     """The last rows of a plan that retires machines. `machines`: those that are still to be converted."""
-    yield Item({"task": "nothing-is-forgotten", "done": "everything-is-assigned"}, "blocks while a workload, claim or route would end with K3s")
+    yield Item({"task": "nothing-is-forgotten", "done": "everything-is-assigned"}, "blocks while a workload, PVC or route would be lost with K3s")
     if machines:
-        question = f"After the conversion of {listed(machines)}, an app can return only if the disks of K3s were kept. Does each app work on Talos?"
+        question = f"After you convert {listed(machines)}, an app can be rolled back only if the K3s disks were kept. Does each app work on Talos?"
         yield Item({"task": "k3s-may-end", "ask": question})
     yield from (Item({"node": name, "to": "joined"}) for name in machines)
     names = ", ".join(home.retired)
-    question = f"Does nothing need {names} any more, such as a share or a DNS record? Then run `migrate finish`, and switch off {names}."
+    question = f"Are you sure that nothing (such as a share or a DNS record) needs {names}? Then run `migrate finish`, and switch off {names}."
     yield Item({"task": "retire-machines", "ask": question})

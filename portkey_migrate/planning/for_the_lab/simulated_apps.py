@@ -244,7 +244,7 @@ class SimulatedUse:
         for claim in app.claims:
             mount = self._mounts[f"{claim.namespace}/{claim.name}"]
             if not mount.storage or claim not in mounted:
-                return f"no running Pod uses its claim {claim.name}"
+                return f"no running Pod uses its PVC {claim.name}"
             if mount.way == REBIND and mount.storage != CEPH_RBD:
                 return f"the lab has no {mount.storage}"
         return ""

@@ -35,11 +35,11 @@ _POOL = 10  # addresses for Services
 _NEED_NO_MACHINE = ("export-k3s", "move-ingress-address", "names-lead-to-talos")
 _ALWAYS = (
     "Each container answers requests with a fixed page. A Pod needs no resources, and can run on any node.",
-    "How much data a volume contains is not known. Each copy takes as long as for a full volume.",
+    "The amount of data in a volume is not known. Each copy takes as long as for a full volume.",
 )
 _WITH_ARGOCD = "There are no ApplicationSets. A real one can resume the sync that a move has paused."
 _WITH_TRAEFIK = "A route has only the Middlewares of its own namespace, and none of them asks for a login."
-_NO_TARGET = "The Talos cluster does not exist yet. It is simulated with one machine and everything that the plan installs."
+_NO_TARGET = "The Talos cluster does not exist yet. It is simulated with one node and everything that the plan installs."
 
 
 def simulation(home: Home) -> tuple[str, Sequence[str]]:
@@ -59,7 +59,7 @@ def simulation(home: Home) -> tuple[str, Sequence[str]]:
     ]
     hosts = [host["host"] for facts in apps.values() for host in facts["hosts"].values()]
     lines = [
-        "# This home as `migrate init` saw it, for `migrate rehearse`. Each `migrate init` writes it again: to change it, use a copy with --world."
+        "# Your setup as `migrate init` saw it, for `migrate rehearse`. Each `migrate init` overwrites it: to change it, use a copy with --world."
     ]
     lines += [entry("name", home.name), entry("dns", dict.fromkeys(hosts, _ingress(home, "source"))), "images: {}", "", "clusters:"]
     for side in ("source", "target"):
@@ -91,10 +91,10 @@ def _other_subjects(home: Home) -> Iterator[tuple[str, str]]:
     items = (item for phase in phases(home) for row in phase.rows for item in (row if isinstance(row, list) else [row]))
     for item in (item for item in items if item.values.get("task") not in _NEED_NO_MACHINE):
         if item.values.get("task") == "vm-snapshots":
-            yield "task/vm-snapshots", "the simulated machines are no VMs"
+            yield "task/vm-snapshots", "the simulated machines are not VMs"
         elif "volumes" in item.values:
             if item.values["volumes"]["cluster"] == "talos":
-                yield f"task/{item.values['task']}", "the simulated Talos does not get the machines of K3s"
+                yield f"task/{item.values['task']}", "the simulated Talos does not get the K3s nodes"
         elif home.target is None and "ask" not in item.values:
             yield from ((f"{kind}/{item.values[kind]}", "Talos is simulated as installed") for kind in ("node", "task") if kind in item.values)
         elif "copies" in item.values or "k3s:" in str(item.values.get("run")) or item.values.get("task") in _SEED_THE_PLATFORM:

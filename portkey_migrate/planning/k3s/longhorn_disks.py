@@ -69,16 +69,16 @@ class LonghornDisks:
 
     def files(self) -> Iterator[tuple[str, str]]:
         for machine, documents in self.patches.items():
-            comment = f"# The disks of Longhorn on {machine}, as on K3s. Talos formats none of them.\n"
+            comment = f"# The Longhorn disks on {machine}, as on K3s. Talos formats none of them.\n"
             yield self.file_of(machine), comment + "---\n".join(map(yaml_writer.document, documents))
 
     def doubts(self) -> Iterator[str]:
-        lost = [(f"{disk.path} of {machine.name}", self._obstacle(machine, disk)) for machine in self._machines for disk in self._disks(machine)]
+        lost = [(f"{disk.path} on {machine.name}", self._obstacle(machine, disk)) for machine in self._machines for disk in self._disks(machine)]
         for why in dict.fromkeys(why for _, why in lost if why):
             folders = listed([folder for folder, reason in lost if reason == why])
-            yield f"Longhorn gets the disk of Talos in place of {folders}, because {why}. To give it another one, see {_GUIDE}#disks."
+            yield f"Longhorn uses the Talos system disk instead of {folders}, because {why}. To give it another disk, see {_GUIDE}#disks."
         if kept := [machine.name for machine in self._machines if self._kept(machine)]:
-            yield f"Longhorn keeps its disks in {listed(kept)}. The replicas of K3s stay there until you delete them: {_GUIDE}#the-replicas-of-k3s."
+            yield f"Longhorn keeps its disks on {listed(kept)}. The replicas from K3s stay there until you delete them: {_GUIDE}#the-replicas-of-k3s."
 
     def storage(self, mounts: Sequence[Mount], plan: Plan) -> longhorn_room.Storage:
         """Longhorn on Talos as the plan will describe it. `plan` has the owner's overrides, classes and sizes."""
@@ -119,7 +119,7 @@ class LonghornDisks:
         """Why Talos does not get what may be a disk of its own; "" if it does, or if the folder is on the disk of K3s."""
         location = machine.facts.folders.get(disk.path)
         if disk.path.startswith("/dev/"):
-            return "`migrate` does not carry the block devices of its second data engine"
+            return "`migrate` does not move the block devices of Longhorn's V2 data engine"
         if location is None:
             return "" if disk.path == FOLDER else "that disk could not be read over ssh"
         if _is_with_k3s(location, machine):

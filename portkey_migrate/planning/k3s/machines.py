@@ -114,7 +114,7 @@ def machine_of(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[s
     vm = vms.get(name, {})
     config = vm.get("config") or {}
     devices = [key for key in value_at(node, "status.allocatable") or {} if not key.startswith(_COMMON)]
-    devices += [f"the only one for {app.name}" for app in apps if app.nodes == (name,)]
+    devices += [f"the only node for {app.name}" for app in apps if app.nodes == (name,)]
     devices += [f"{key}: {device}" for key, device in config.items() if _DEVICE_KEY.fullmatch(key)]
     addresses = (str(entry["address"]) for entry in value_at(node, "status.addresses") or [] if entry.get("type") == "InternalIP")
     return Machine(

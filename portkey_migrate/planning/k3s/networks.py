@@ -62,9 +62,9 @@ def choose_for_talos(k3s: Contents, *, run_together: bool) -> tuple[Choice, Choi
     announced = [run_together and _is_announced(k3s, use) for use in range(len(of_k3s))]
     reasons = [_why_other(network, outside, is_announced=is_announced) for network, is_announced in zip(of_k3s, announced, strict=True)]
     if run_together and _shows_pod_addresses(k3s):
-        reasons[0] = reasons[0] or f"the Pods of K3s use {of_k3s.pods} in your network without masquerading"
+        reasons[0] = reasons[0] or f"the Pods on K3s use {of_k3s.pods} in your network without masquerading"
     if of_k3s.pods.overlaps(of_k3s.services):
-        reasons[0] = reasons[0] or f"{of_k3s.pods} of K3s overlaps its Service network"
+        reasons[0] = reasons[0] or f"the K3s Pod CIDR {of_k3s.pods} overlaps its Service CIDR"
     taken = [*outside, *(network for network in of_k3s if network.prefixlen >= _DEFAULT_PODS.prefixlen)]
     taken += [network for network, reason in zip(of_k3s, reasons, strict=True) if not reason]
     free = (network for network in _OTHERS if not any(map(network.overlaps, taken)))
@@ -74,7 +74,7 @@ def choose_for_talos(k3s: Contents, *, run_together: bool) -> tuple[Choice, Choi
 
 def _why_other(network: IPv4Network, outside: Sequence[IPv4Network], *, is_announced: bool) -> str:
     if address := next(filter(network.overlaps, outside), None):
-        return f"{network} of K3s overlaps your own network, at {address.network_address}"
+        return f"the K3s CIDR {network} overlaps your LAN at {address.network_address}"
     return f"K3s announces {network} by BGP, so your router could not tell the clusters apart" if is_announced else ""
 
 

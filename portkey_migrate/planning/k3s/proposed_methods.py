@@ -48,9 +48,9 @@ def _without_workloads(app: AssignedApp, assignment: Assignment) -> Proposal:
         destinations.update(assignment.external.destinations(service))
     nodes = [ObjectMeta(node).name for node in assignment.index.list("source", "Node") if destinations & {ObjectMeta(node).name, address_of(node)}]
     if nodes:
-        reason = f"no workload; it leads to the node {listed(nodes)}. A program outside K3s ends when its node gets Talos"
+        reason = f"no workload; it points to the node {listed(nodes)}. A program outside K3s stops when its node is converted to Talos"
         return Proposal("stateless", reason, "", {"soak": "0s"}, (), ())
-    reason = f"no workload; both clusters lead to {listed(sorted(destinations))}" if destinations else "no workload; both clusters serve it"
+    reason = f"no workload; both clusters point to {listed(sorted(destinations))}" if destinations else "no workload; both clusters serve it"
     return Proposal("stateless", reason, "No downtime.", {"soak": "0s"}, (), ())
 
 
@@ -76,12 +76,12 @@ class _Proposer:
             settings["concurrent-shares"] = concurrent
         if sidecars := dict(self._sidecar_databases(app)):
             settings["databases"] = sidecars
-        down = f"{app.name.replace('-', ' ').capitalize()} is not available for"
+        down = f"{app.name.replace('-', ' ').capitalize()} will be unavailable for"
         if copied or folders:
-            warning = ". The claims with `copy` below have files in common, and get separate copies" if separated else ""
-            choice = "copy", self._why_copied(copied, folders) + warning, f"{down} some minutes."
+            warning = ". The PVCs with `copy` below have files in common, and get separate copies" if separated else ""
+            choice = "copy", self._why_copied(copied, folders) + warning, f"{down} a few minutes."
         elif has_cluster:
-            choice = "copy", "CloudNativePG replicates its database", f"{down} some minutes."
+            choice = "copy", "CloudNativePG replicates its database", f"{down} a few minutes."
         elif (volumes or shares) and databases:
             choice = "database", f"has a database ({', '.join(databases)})", f"{down} about 10 minutes."
         elif rebound:
@@ -107,13 +107,13 @@ class _Proposer:
         return bool(others) and all(place is None or set(place.apps) <= {app.name} for place in places)
 
     def _why_copied(self, copied: list[Object], folders: list[str]) -> str:
-        if ending := sorted({"its file server" if share_of(volume) else "its Ceph" for volume in copied if self._ways.ends_with_k3s(volume)}):
-            return f"{' and '.join(ending)} {'ends' if len(ending) == 1 else 'end'} with K3s"
+        if ending := sorted({"its file server" if share_of(volume) else "its Ceph cluster" for volume in copied if self._ways.ends_with_k3s(volume)}):
+            return f"{' and '.join(ending)} {'is' if len(ending) == 1 else 'are'} lost when K3s is decommissioned"
         if nodes := sorted(filter(None, set(map(only_node, copied)))):
             return f"its data is only on the disk of {', '.join(nodes)}"
         if copied:
             return f"Talos cannot use its volumes on {', '.join(sorted(set(map(storage_of, copied))))}"
-        return f"on Talos, a claim replaces {', '.join(folders)}"
+        return f"on Talos, a PVC replaces {', '.join(folders)}"
 
     def _folders(self, app: AssignedApp) -> tuple[list[str], tuple[str, ...]]:
         """The folders of nodes that can be copied, and the others."""

@@ -82,8 +82,8 @@ def about_groups(order: Order) -> Iterator[str]:
     shorter = order._replace(waves=[*merged, order.waves[-1]])
     if stops_of(shorter) and not stops_of(shorter._replace(needs=raised)):
         limit = min(map(most_on_k3s, order.needs.k3s_nodes.values()))
-        remedy = f"If K3s runs with `--kubelet-arg=max-pods={limit}` on each machine, `migrate init --replan` needs fewer"
-        yield f"The relays fill K3s, so the apps move in {groups} groups, each with a soak. {remedy}."
+        remedy = f"If K3s runs with `--kubelet-arg=max-pods={limit}` on each node, `migrate init --replan` needs fewer groups"
+        yield f"The relays reach the Pod limit of K3s, so the apps move in {groups} groups, each with a soak. {remedy}."
 
 
 def _machines_for(remedy: Remedy, order: Order) -> Sequence[str]:

@@ -34,8 +34,8 @@ def label_patches(order: Order, machine: str) -> list[str]:
 
 def order_files(order: Order) -> Iterator[tuple[str, str]]:
     for file in common_patches(order):
-        comment = f"# A machine of Talos takes {DEFAULT_PODS} Pods by default, and has addresses for {MOST_PODS}. Relays count too.\n"
+        comment = f"# A Talos node runs up to {DEFAULT_PODS} Pods by default, and has IP addresses for {MOST_PODS}. Relays count too.\n"
         yield file, comment + yaml_writer.document(patch_for(order.max_pods))
     for machine, labels in order.needs.labels.items():
-        comment = f"# Apps with these labels start on {machine}, because their own machines get Talos only after them.\n"
+        comment = f"# Apps with these labels start on {machine}, because their own nodes are converted only after they have moved.\n"
         yield label_patches(order, machine)[0], comment + yaml_writer.document({"machine": {"nodeLabels": labels}})

@@ -13,8 +13,8 @@ from portkey_migrate.traffic.addresses.kept import moves_with_its_app
 
 #: For talos/cilium.yaml (facts/cilium#addresses-of-the-nodes).
 AT_NODES = """\
-# As with ServiceLB of K3s, each Service of type LoadBalancer gets the addresses of the machines. A CiliumL2AnnouncementPolicy that selects such a
-# Service would let one machine answer for the others.
+# As with ServiceLB on K3s, each Service of type LoadBalancer gets the IP addresses of the nodes. A CiliumL2AnnouncementPolicy that selects such a
+# Service would let one node answer for the others.
 nodeIPAM: { enabled: true }
 defaultLBServiceIPAM: nodeipam
 """

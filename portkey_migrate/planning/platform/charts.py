@@ -127,7 +127,7 @@ def doubts(home: Home) -> Iterator[str]:
         if release.deployer is not None and value_at(home.source.cluster.get(release.deployer), "spec.postRenderers"):
             yield f"{release.name} is installed without the postRenderers of its HelmRelease."
         for file in (file for file in release.files if is_encrypted(home.values_in_git(file) or {})):
-            yield f"{file} is encrypted. {release.name} gets it from your `sops`, which needs your key on this computer."
+            yield f"{file} is encrypted. {release.name} gets it through your `sops`, which needs your key on this computer."
 
 
 def _version_doubt(release: Release) -> str:
@@ -136,8 +136,8 @@ def _version_doubt(release: Release) -> str:
     if not (on_k3s and on_talos) or (on_talos >= on_k3s and on_talos[0] == on_k3s[0]):
         return ""
     return (
-        f"{release.name} goes {'back' if on_talos < on_k3s else 'up'} from {release.running} to {release.program}, because `migrate` knows no chart "
-        f"with {release.running}. If there is one, write its version into the task, in place of {release.version}."
+        f"{release.name} is {'downgraded' if on_talos < on_k3s else 'upgraded'} from {release.running} to {release.program}, because `migrate` knows "
+        f"no chart with {release.running}. If there is one, put its version into the task instead of {release.version}."
     )
 
 

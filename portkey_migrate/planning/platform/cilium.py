@@ -70,13 +70,13 @@ def values_of_the_home(home: Home) -> str:
     settings = cilium_settings(home.source)
     lines = []
     if gateways(home):
-        lines += ["gatewayAPI: # as on K3s", "  enabled: true", '  gatewayClass: { create: "false" } # a task copies the classes of K3s']
+        lines += ["gatewayAPI: # as on K3s", "  enabled: true", '  gatewayClass: { create: "false" } # a task copies the GatewayClasses from K3s']
         lines += [f"  {entry(name, _typed(settings[key]))}" for key, name in _GATEWAY_VALUES.items() if settings.get(key)]
     if _forwarders(home) or settings.get(_FOR_FORWARDERS) == "true":
-        lines.append("socketLB: { hostNamespaceOnly: true } # else what a Pod forwards, as that of a VPN does, reaches no Service")
+        lines.append("socketLB: { hostNamespaceOnly: true } # otherwise traffic that a Pod forwards, as a VPN does, cannot reach Services")
     ports = ports_of_nodes(home.assignment, addresses_of_machines(home.assignment), serves_at_nodes=serves_at_nodes(home))
     if closed := [str(number) for number in sorted({port.number for port in ports}) if number in USUAL_NODE_PORTS]:
-        lines.append(f"{value_that_opens(ports, home.assignment)} # else Cilium keeps port {listed(closed)} of the nodes closed")
+        lines.append(f"{value_that_opens(ports, home.assignment)} # otherwise Cilium keeps port {listed(closed)} closed on the nodes")
     return VALUES.read_text(encoding="utf-8") + "".join(f"{line}\n" for line in lines)
 
 
@@ -93,17 +93,17 @@ def _forwarders(home: Home) -> list[str]:
 def doubts(home: Home) -> Iterator[str]:
     on_talos = cilium_settings(home.on_talos)
     if on_talos.get("kube-proxy-replacement") == "true" and on_talos.get(_FOR_FORWARDERS) != "true" and (names := _forwarders(home)):
-        yield f"On Talos, packets that {listed(names)} forwards reach no Service, until Cilium has the value `socketLB.hostNamespaceOnly: true`."
+        yield f"On Talos, packets that {listed(names)} forwards cannot reach Services until Cilium has the value `socketLB.hostNamespaceOnly: true`."
     if gateways(home) and cilium_settings(home.source).get("gateway-api-hostnetwork-enabled") == "true":
-        yield "The Gateways listen on the network of the nodes of K3s. On Talos each gets a Service of type LoadBalancer instead."
+        yield "On K3s, the Gateways listen on the host network. On Talos, each gets a Service of type LoadBalancer instead."
     if home.target is not None and on_talos.get(SERVES_GATEWAYS) != "true" and (served := [key.name for key in _served_gateways(home)]):
-        yield f"Cilium serves the Gateways {listed(served)} on K3s. Their apps cannot move until Talos has a Cilium with `gatewayAPI.enabled: true`."
+        yield f"Cilium serves the Gateways {listed(served)} on K3s. Their apps cannot move until Talos runs Cilium with `gatewayAPI.enabled: true`."
     on_k3s = cilium_settings(home.source)
     lost = [feature for setting, feature in _FEATURES.items() if on_k3s.get(setting) == "true" and on_talos.get(setting) != "true"]
     lost += ["Hubble"] if any(key.name.startswith("hubble-") for key in home.assignment.platform if key not in home.on_talos.cluster) else []
     if lost:
-        place = "talos/cilium.yaml" if home.converts_machines else "the Cilium of Talos"
-        yield f"These parts of Cilium end with K3s, unless you add their values to {place}: {', '.join(lost)}."
+        place = "talos/cilium.yaml" if home.converts_machines else "Cilium on Talos"
+        yield f"These Cilium features are lost when K3s is decommissioned, unless you add their values to {place}: {', '.join(lost)}."
 
 
 # ---- Gateways ----

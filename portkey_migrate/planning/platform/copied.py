@@ -40,7 +40,7 @@ def fates(home: Home) -> Fates:
 
 def left_by_init(home: Home, terms: Terms) -> dict[str, str]:
     """The components that would be useless on Talos, each with the reason."""
-    useless = {"nfs-subdir-external-provisioner": "its NFS server ends with K3s"} if home.nfs_ends_with_k3s else {}
+    useless = {"nfs-subdir-external-provisioner": "its NFS server is lost when K3s is decommissioned"} if home.nfs_ends_with_k3s else {}
     if home.target is not None and home.addresses("target"):
         useless |= dict.fromkeys(_OF_A_CONTROLLER.keys() - {home.products[1].ingress}, f"Talos has {home.products[1].ingress}")
     found = (one for one in components_of(home.assignment, replace(terms, left=())) if one.way is Way.COPIED and one.products)
@@ -82,7 +82,7 @@ def not_copied(home: Home) -> dict[str, list[str]]:
 def about_staying_objects(home: Home) -> Iterator[str]:
     """One sentence for each reason, and a second one if the owner can still bring the objects."""
     for reason, names in not_copied(home).items():
-        remedy = " GitOps creates those that it deploys. Apply the others to Talos when K3s has ended." if reason == OF_A_CARRIED_COMPONENT else ""
+        remedy = " GitOps creates those that it deploys. Apply the others to Talos once K3s is off." if reason == OF_A_CARRIED_COMPONENT else ""
         yield f"Left behind, because {reason}: {listed(names, 8)}.{remedy}"
 
 

@@ -22,7 +22,7 @@ def of_platform(home: Home) -> Iterator[str]:
     yield from downgrades(home)
     yield from charts.doubts(home)
     if copied.has_product(home, "ingress-nginx"):  # facts/platform-components#the-end-of-ingress-nginx
-        yield "ingress-nginx gets no security fixes since March 2026. Talos gets it so that your Ingresses work. Replace it after the migration."
+        yield "ingress-nginx has had no security fixes since March 2026. Talos gets it so that your Ingresses work. Replace it after the migration."
     if kept := _with_own_values(home):
         yield f"Talos has these components already, so it does not get the Helm values that they have on K3s: {', '.join(kept)}."
     yield from _dns(home)
@@ -55,20 +55,20 @@ def _dns(home: Home) -> Iterator[str]:
     if added:
         yield f"Talos gets your additions to CoreDNS ({listed(list(dict.fromkeys(added)))}) in its Corefile, which `talosctl upgrade-k8s` can reset."
     if edits.others:
-        yield f"The Corefile of Talos lacks your changes to {listed(edits.others)}. Add them to ConfigMap kube-system/coredns there."
+        yield f"The Corefile on Talos lacks your changes to {listed(edits.others)}. Add them to ConfigMap kube-system/coredns there."
 
 
 def _empty_claims(home: Home) -> Iterator[str]:
     """A PVC that the owner has to account for is named by another doubt."""
     keys = copied.missing(home).difference(home.assignment.unaccounted())
     if claims := sorted(f"{key.namespace}/{key.name}" for key in keys if key.kind == CLAIM):
-        yield f"These PVCs of the platform are empty on Talos: {', '.join(claims)}."
+        yield f"These platform PVCs are empty on Talos: {', '.join(claims)}."
 
 
 def _addresses_in_workloads(home: Home) -> Iterator[str]:
     for key in sorted(key for key in copied.missing(home) if key.kind in BUILT_IN):
         if traces := [trace for trace in copied.traces_in(key, home) if trace[0].isdigit()]:
-            yield f"{key.kind} {key.namespace}/{key.name} names {listed(traces)} of K3s, and so does its copy. Add the value for Talos on K3s."
+            yield f"{key.kind} {key.namespace}/{key.name} refers to {listed(traces)} of K3s, and so does its copy. On K3s, add the value for Talos."
 
 
 def _address_requests(home: Home) -> Iterator[str]:
@@ -81,7 +81,7 @@ def _address_requests(home: Home) -> Iterator[str]:
         values = address_requests(_values_of(key, home))
         action = f"delete {listed(values)} from the values of {release.name}" if release and values else "delete that request from its manifest"
         name = f"{short_kind(key)} {key.namespace}/{key.name}"
-        yield f"{name} asks for an address of K3s, and its copy does not. Before you deploy it to Talos, {action}."
+        yield f"{name} requests an IP address that K3s uses, but its copy does not. Before you deploy it to Talos, {action}."
 
 
 def _applications_in_values(home: Home) -> Iterator[str]:
@@ -97,4 +97,4 @@ def _is_copied(release: ObjectKey, home: Home) -> bool:
 
 def _object_stores(home: Home) -> Iterator[str]:
     if stores := [key.name for key in home.assignment.index.of_kind("CephObjectStore.ceph.rook.io")]:
-        yield f"The S3 gateway of CephObjectStore {listed(stores)} ends with K3s, and so do its routes. Create it on Talos when K3s is off."
+        yield f"The S3 gateway of CephObjectStore {listed(stores)} and its routes are lost with K3s. Create it on Talos after K3s is decommissioned."

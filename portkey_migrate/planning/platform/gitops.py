@@ -62,16 +62,16 @@ def tasks_before_apps(home: Home) -> Iterator[Item]:
         copies = (key for key in applications if key not in home.on_talos.cluster)
         if restoring := ", ".join(key.name for key in copies if in_git(home.assignment.objects[key], "ReplicationDestination")):
             question = f"Do these Applications on Talos follow a revision in Git that has no ReplicationDestination: {restoring}?"
-            yield Item({"task": "talos-restores-no-backup", "ask": question}, "else Argo CD would restore old backups, and the moves are refused")
+            yield Item({"task": "talos-restores-no-backup", "ask": question}, "otherwise Argo CD would restore old backups, so moves are refused")
         if sharing := ", ".join(key.name for key in applications_with_backups(home)):
             question = f"Do these Applications on Talos follow a revision in Git whose backups have another RESTIC_REPOSITORY: {sharing}?"
-            yield Item({"task": "talos-backs-up-elsewhere", "ask": question}, "else the moves stop before their first backup on Talos")
+            yield Item({"task": "talos-backs-up-elsewhere", "ask": question}, "otherwise the moves stop before their first backup on Talos")
     names = {name for app in home.assignment.apps.values() for name in (app.name, *(key.name for key in app.deployed_by))} - {"flux-system"}
     there = home.on_talos.all("Kustomization", "Application")
     active = sorted(one["metadata"]["name"] for one in there if one["metadata"]["name"] in names and _is_active(one))
     if active:
         question = f"GitOps on Talos already deploys {', '.join(active)}. Have you suspended them there, in Git?"
-        yield Item({"task": "apps-on-talos-are-suspended", "ask": question}, "else both clusters write to the same data")
+        yield Item({"task": "apps-on-talos-are-suspended", "ask": question}, "otherwise both clusters write to the same data")
 
 
 def applications_with_backups(home: Home) -> list[ObjectKey]:

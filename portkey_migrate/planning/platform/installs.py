@@ -34,7 +34,7 @@ NAMESPACES_FILE = "talos/namespaces.yaml"
 RUNTIME_CLASS_FILE = "talos/runtime-class.yaml"
 
 #: About a file that the next command applies.
-ADDRESSES = "Does {file} contain only addresses that nothing else in your network uses, and that your router gives to no device?"
+ADDRESSES = "Does {file} contain only IP addresses that nothing else in your network uses, and that your router does not assign to any device?"
 
 
 class Item(NamedTuple):
@@ -54,16 +54,16 @@ def preparation(home: Home) -> Iterator[Item]:
         )
         yield Item({"task": "local-path-has-its-volume", "ask": question}, "Talos lets Pods write below /var/mnt only in such a volume")
     if LONGHORN in names:
-        question = "Does the installer image of the Talos machines have the extensions iscsi-tools and util-linux-tools"
+        question = "Does the installer image of the Talos nodes have the extensions iscsi-tools and util-linux-tools"
         mount = "" if home.converts_machines else ", and does each kubelet have an `rshared` mount of /var/lib/longhorn (`extraMounts`)"
         yield Item({"task": "longhorn-works-on-talos", "ask": f"{question}{mount}?"}, "Longhorn needs them")
     if copied.has_task(home) and copied.components(home):
         yield Item({"task": "platform-fits-talos", "done": "platform-can-be-copied"}, "checks the directories, nodes and kinds that it needs")
     if cilium.published_definitions(home):
         run = ["kubectl", "kustomize", f"{{plan}}/{cilium.SOURCES_OF_DEFINITIONS}", "--output", f"{{plan}}/{cilium.DEFINITIONS_FILE}"]
-        yield Item({"task": "download-gateway-api", "run": run, "done": ["test", "-s", run[-1]]}, "so that its installation needs no GitHub")
+        yield Item({"task": "download-gateway-api", "run": run, "done": ["test", "-s", run[-1]]}, "so that installing it does not need GitHub")
     if home.converts_machines or charts.releases(home):
-        yield Item({"task": "download-charts"}, "and renders them, so that no installation depends on a chart repository")
+        yield Item({"task": "download-charts"}, "also renders them, so that no installation depends on a chart repository")
 
 
 def tasks(home: Home) -> Iterator[Item]:
@@ -73,19 +73,19 @@ def tasks(home: Home) -> Iterator[Item]:
     if home.with_nvidia:
         run = [*KUBECTL, "apply", "--server-side", _OWN_MANAGER, "--filename", f"{{plan}}/{RUNTIME_CLASS_FILE}"]
         yield Item({"task": "create-runtime-class", "run": run, "done": [*KUBECTL, "get", f"runtimeclass/{NVIDIA_RUNTIME}"]}, "K3s has it built in")
-    yield from _copy_task("copy-definitions", before_charts.definitions(home), "the charts have these kinds before anything defines them")
+    yield from _copy_task("copy-definitions", before_charts.definitions(home), "the charts use these kinds before anything installs their CRDs")
     if home.generated_secrets:
-        yield Item({"task": "seed-global-secrets"}, "before their generator, which would make new passwords")
-    yield from _copy_task("copy-what-charts-name", before_charts.named_objects(home), "their values name these objects")
+        yield Item({"task": "seed-global-secrets"}, "runs before their generator, which would create new passwords")
+    yield from _copy_task("copy-what-charts-name", before_charts.named_objects(home), "the charts' values refer to these objects")
     yield from _keys(home)
     has_certificates = any(_ISSUED & ObjectMeta(secret).annotations.keys() for secret in home.source.all("Secret"))
     if has_certificates and copied.has_product(home, "cert-manager"):
-        yield Item({"task": "seed-tls-secrets"}, "before cert-manager, which would request new certificates")
+        yield Item({"task": "seed-tls-secrets"}, "runs before cert-manager, which would request new certificates")
     firsts = {release.component.name: release for release in reversed(found)}
     if "metallb" in firsts:
         yield Item({"task": "addresses-are-free", "ask": ADDRESSES.format(file="talos/addresses.yaml")})
     if ROOK.name in firsts or (_needs_ceph(home) and rook.has_driver_secrets(home)):
-        yield Item({"task": "seed-ceph-access"}, "the Secrets with which K3s reaches Ceph")
+        yield Item({"task": "seed-ceph-access"}, "the Secrets that K3s uses to access Ceph")
     for release in found:
         name = release.component.name if release is firsts[release.component.name] else f"{release.name.replace('.', '-')}-in-{release.namespace}"
         yield Item({"task": f"install-{name}"[:63].rstrip("-"), **charts.installation(release, home)}, charts.comment(release))
@@ -100,9 +100,9 @@ def _copy(home: Home) -> Iterator[Item]:
     """Traefik gets its certificates before any route, for which it would order one."""
     if copied.has_task(home):
         names = [component.name for component in copied.components(home)]
-        yield Item({"task": COPY_PLATFORM}, f"{listed(names, len(names))}, as K3s runs them" if names else "what you have added beside the platform")
+        yield Item({"task": COPY_PLATFORM}, f"{listed(names, len(names))}, as K3s runs them" if names else "your additions to the platform")
     if ingress.carries_certificates(home):
-        yield Item({"task": COPY_TRAEFIK_CERTIFICATES}, "those that it has ordered; it runs again when K3s has renewed one")
+        yield Item({"task": COPY_TRAEFIK_CERTIFICATES}, "the certificates that Traefik has ordered; runs again when K3s renews one")
         routes = sorted(key for key in copied.missing(home) if key.kind in ROUTE_KINDS)
         yield from _copy_task("copy-platform-routes", routes, "Traefik has their certificates now")
 
@@ -112,20 +112,20 @@ def tasks_before_cilium(home: Home) -> Iterator[Item]:
     if published := cilium.published_definitions(home):
         run = [*KUBECTL, "apply", "--server-side", "--filename", f"{{plan}}/{cilium.DEFINITIONS_FILE}"]
         done = [*KUBECTL, "wait", "--for=condition=Established", *(f"crd/{name}" for name in published), "--timeout=5s"]
-        yield Item({"task": "install-gateway-api", "run": run, "done": done}, "this Cilium serves no Gateway with the definitions of K3s")
+        yield Item({"task": "install-gateway-api", "run": run, "done": done}, "this Cilium version cannot serve Gateways with the CRDs from K3s")
     elif cilium.gateways(home):
-        yield from _copy_task("copy-gateway-api", before_charts.gateway_api(home), "before Cilium, which needs them when it starts")
+        yield from _copy_task("copy-gateway-api", before_charts.gateway_api(home), "runs before Cilium, which needs them when it starts")
 
 
 def tasks_after_dns(home: Home) -> Iterator[Item]:
     """The tasks that have to wait until the DNS server of the home runs on Talos."""
     if _forwards_all_names_to_an_app(home) and CUSTOM_DNS in copied.missing(home):
-        yield from _copy_task("copy-custom-dns", [CUSTOM_DNS], "only now, because it sends all queries of Pods to that server")
+        yield from _copy_task("copy-custom-dns", [CUSTOM_DNS], "runs only now, because it sends all DNS queries from Pods to that server")
 
 
 def tasks_after_apps(home: Home) -> Iterator[Item]:
     if copied.has_task(home) and copied.fates(home).later_revisions:
-        yield Item({"task": COPY_HELM_RELEASES}, "only now, because a `helm upgrade` creates what a release lacks")
+        yield Item({"task": COPY_HELM_RELEASES}, "runs only now, because a `helm upgrade` creates what a release lacks")
 
 
 def _forwards_all_names_to_an_app(home: Home) -> bool:
@@ -139,7 +139,7 @@ def _allow_host_access(home: Home) -> Iterator[Item]:
     if names := [f"namespace/{name}" for name in charts.privileged_namespaces(home)]:
         run = [*KUBECTL, "apply", "--server-side", _OWN_MANAGER, "--filename", f"{{plan}}/{NAMESPACES_FILE}"]
         done = [*KUBECTL, "wait", _LABELLED, *names, "--timeout=5s"]
-        yield Item({"task": "allow-host-access", "run": run, "done": done}, "Talos allows Pods to use their node only in a namespace with a label")
+        yield Item({"task": "allow-host-access", "run": run, "done": done}, "Talos allows host access only for Pods in a namespace with a label")
 
 
 def _copy_task(name: str, keys: list[ObjectKey], comment: str) -> list[Item]:
@@ -151,7 +151,7 @@ def _keys(home: Home) -> Iterator[Item]:
     on_talos = {ObjectMeta(secret).name for secret in home.on_talos.all("Secret")}
     sealed = [secret["metadata"] for secret in home.source.all("Secret") if SEALING_KEY in ObjectMeta(secret).labels]
     if sealed or any(value_at(kustomization, "spec.decryption.secretRef") for kustomization in home.source.all("Kustomization")):
-        yield Item({"task": GITOPS_KEYS}, "the keys that decrypt the Secrets in Git; it runs again when K3s has a new one")
+        yield Item({"task": GITOPS_KEYS}, "the keys that decrypt the Secrets in Git; runs again when K3s has a new one")
     controllers = (found for found in home.on_talos.all("Deployment") if component_of(found) == "sealed-secrets")
     elsewhere = {ObjectMeta(found).namespace for found in controllers} - {key["namespace"] for key in sealed}
     if elsewhere and any(key["name"] not in on_talos for key in sealed):
@@ -182,11 +182,11 @@ def _storage(home: Home) -> Iterator[Item]:
     has_snapshots = _has_default_snapshot_class(home)
     if needs_ceph and not _gets_default_ceph_class(home):
         question = "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s?"
-        defaults = " The next task needs that class as the default, and a default VolumeSnapshotClass for it." if has_snapshots else ""
+        defaults = " The next task needs that StorageClass as the default, and a default VolumeSnapshotClass for it." if has_snapshots else ""
         yield Item({"task": "ceph-works-on-talos", "ask": question + defaults})
     if needs_ceph and has_snapshots:
         yield Item({"task": "storage-carries-a-write"}, "writes, takes a snapshot, restores it, and removes everything again")
     copies = any(proposal.method == "copy" for proposal in home.proposals.values())
     has_storage = any(copied.has_product(home, name) or name in {product.name for product in charts.wanted(home)} for name in STORAGE)
     if copies or has_storage or (needs_ceph and not has_snapshots):
-        yield Item({"task": "storage-keeps-a-write"}, "writes to a new volume of each storage, reads it, and removes everything again")
+        yield Item({"task": "storage-keeps-a-write"}, "writes to a new volume on each storage backend, reads it, and removes everything again")

@@ -18,7 +18,7 @@ _OF_BACKUPS = {names.URL: "backupTarget", names.SECRET: "backupTargetCredentialS
 _WITH_BACKUP_STORE = (1, 8)
 _REASONS = {
     names.DEGRADED: "Talos can have fewer nodes than a volume has replicas",
-    names.DATA_PATH: "the folder on the disk of Talos",
+    names.DATA_PATH: "the directory on the Talos system disk",
     names.LABELLED_NODES: "if true, a node gets only the disks that its patch names",
 }
 #: With these, Longhorn on Talos would delete the replicas of K3s on a disk that it keeps.
@@ -37,7 +37,7 @@ def longhorn_values(release: Release, home: Home) -> Iterator[tuple[str, Any, st
             if setting in names.DEFAULTS and not _is_same(wanted, names.DEFAULTS[setting] if values.get(path) is None else values[path]):
                 yield path, _typed(wanted), _REASONS[setting] if setting in needed else "as on K3s"
         for path in (prefix + path for path in _DELETE_ORPHANS if home.longhorn_disks.has_kept_disks):
-            yield from [(path, None, "a rollback can need the replicas of K3s")] if values.get(path) else ()
+            yield from [(path, None, "a rollback may need the replicas from K3s")] if values.get(path) else ()
 
 
 def backup_secrets(release: Release, home: Home) -> set[ObjectKey]:

@@ -32,7 +32,7 @@ _ADDRESS = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2})?(?!\.?\d)"
 _PATH_OF_K3S = re.compile(r"/(?:var/lib|etc)/rancher|/run/k3s|k3s\.io/")
 _FOLDER = re.compile(r"(^|\.)(kubeletRootDir|kubeletDir)$")
 _DEFAULTS_OF_LOCAL_PATH = {"reclaimPolicy": "Delete", "volumeBindingMode": "WaitForFirstConsumer"}
-_QUESTIONS = ((re.compile(r"\.existingClaim$"), "this claim is not copied"),)
+_QUESTIONS = ((re.compile(r"\.existingClaim$"), "this PVC is not copied"),)
 
 
 class Override(NamedTuple):
@@ -65,9 +65,9 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
 
 def _address_on_talos(path: str, value: Any, home: Home) -> Override:
     if path.endswith("externalIPs") and (staying := sorted(of_machines(home).intersection(texts_in(value)))):
-        return Override(staying, "the machines keep these addresses")
+        return Override(staying, "the nodes keep these IP addresses")
     is_kept = kept(home).intersection(texts_in(value))
-    return Override(None, "Cilium gives it the same address" if is_kept else "Talos has its own addresses")
+    return Override(None, "Cilium gives it the same IP address" if is_kept else "Talos has its own IP addresses")
 
 
 def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
@@ -100,19 +100,19 @@ def _is_local_path_default(home: Home) -> bool:
 
 def _override(path: str, value: Any, home: Home) -> Override | None:
     if path.endswith("defaultDataPath") and str(value).rstrip("/") != longhorn_disks.FOLDER:
-        question = "a folder below /var/mnt that your machine configuration gives to Longhorn, or null to put all replicas on the system disk"
-        return Override(decide(question), "K3s has a folder of its own here, which can be another disk")
+        question = "a directory below /var/mnt that your machine configuration gives to Longhorn, or null to put all replicas on the system disk"
+        return Override(decide(question), "K3s uses a custom directory here, which may be on another disk")
     if _FOLDER.search(path):
-        return Override(None, "Talos has the usual folder")
+        return Override(None, "Talos uses the default directory")
     texts, traces = list(texts_in(value)), traces_of_k3s(value, home)
     on_talos = {str(old): str(new) for old, new in home.networks_on_talos.items() if new is not None}
     if traces and texts == value and traces <= on_talos.keys() and all(map(_ADDRESS.fullmatch, texts)):
-        return Override([on_talos.get(text, text) for text in texts], "with the networks of Talos")
+        return Override([on_talos.get(text, text) for text in texts], "with the CIDRs of Talos")
     if re.search("nodeSelector|ffinity|nodeName", path):
         traces |= {"k3s", *(machine.name for machine in home.machines)}.intersection(texts)
-    reasons = [f"it names {', '.join(sorted(traces))} of K3s"] if traces else []
+    reasons = [f"it refers to {', '.join(sorted(traces))} of K3s"] if traces else []
     reasons += [reason for pattern, reason in _QUESTIONS if pattern.search(path)]
-    reasons += ["it names a folder of a node"] if "hostPath" in f"{path} {value}" else []
+    reasons += ["it refers to a directory on a node"] if "hostPath" in f"{path} {value}" else []
     reasons += ["it would open a second tunnel"] if any(re.search("cloudflare/cloudflared|tailscale/tailscale", text) for text in texts) else []
     return Override(decide(f"its value on Talos or null, because {reasons[0]}. To keep it, delete this line"), "") if reasons else None
 

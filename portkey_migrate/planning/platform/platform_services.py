@@ -67,4 +67,4 @@ def doubts(home: Home, releases: Sequence[Release], copied: Collection[ObjectKey
             if key in opened and key not in copied and not is_stated:
                 lost.append(f"{key.namespace}/{key.name} ({', '.join(_reached_at(service))})")
     if lost:
-        yield f"On Talos, no client outside the cluster reaches Service {listed(lost, len(lost))}. To open it, add `overrides` to its chart's task."
+        yield f"On Talos, no client outside the cluster reaches Service {listed(lost, len(lost))}. To expose it, add `overrides` to its chart's task."

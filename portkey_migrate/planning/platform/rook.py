@@ -79,4 +79,4 @@ def without_pools(release: Release, home: Home) -> Iterator[tuple[str, Any, str]
         lists = (path.removeprefix(prefix) for path, value in flatten(release.values).items() if isinstance(value, list))
         for name in dict.fromkeys((*_DEFAULT_LISTS, "cephECBlockPools", *(name for name in lists if re.fullmatch(r"ceph\w+", name)))):
             yield prefix + name, [], "keep this: Rook on Talos must not manage the pools"
-        yield f"{prefix}cephClusterSpec.external.enable", True, "keep this: else Rook takes the empty disks of the nodes"
+        yield f"{prefix}cephClusterSpec.external.enable", True, "keep this: otherwise Rook takes the empty disks of the nodes"

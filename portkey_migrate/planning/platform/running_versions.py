@@ -48,13 +48,13 @@ def downgrades(home: Home) -> Iterator[str]:
     if home.target is not None:
         on_talos, reason = kubernetes_of(home.target), "`migrate` does not upgrade a cluster"
     if on_talos and minor(on_talos) < minor(on_k3s):
-        yield f"Kubernetes goes back from {on_k3s} to {on_talos}, because {reason}. Talos can refuse or drop newer fields of your objects."
+        yield f"Kubernetes is downgraded from {on_k3s} to {on_talos}, because {reason}. Talos can refuse or drop newer fields of your objects."
     cilium = running_version(PRODUCTS["cilium"], home.source.all(*OWNERS))
     if home.converts_machines and numbers(cilium) > numbers(proposed := PRODUCTS["cilium"].versions.proposed):
-        yield f"Cilium goes back from {cilium} to {proposed}, for which the files in talos/ are written. You can change it in install-cilium."
+        yield f"Cilium is downgraded from {cilium} to {proposed}, for which the files in talos/ are written. You can change it in install-cilium."
     if home.target is None:
         return
     for component in (product for product in ROWS if not (product.acts_outside or product.stays_on_k3s)):
         on_k3s, on_talos = (running_version(component, cluster.all(*OWNERS)) for cluster in (home.source, home.target))
         if on_talos and numbers(on_talos) < numbers(on_k3s):
-            yield f"{component.name} goes back from {on_k3s} to {on_talos}, which Talos has already. Upgrade it there before the apps move."
+            yield f"{component.name} is downgraded from {on_k3s} to {on_talos}, which Talos has already. Upgrade it there before the apps move."

@@ -102,7 +102,7 @@ def doubts(home: Home) -> Iterator[str]:
     """For a plan that writes the pools of Talos."""
     has_bgp = any("BGP" in kind and objects for kind, objects in home.source.objects.items())
     if has_bgp and (names := [pool.name for pool in _own_pools(home) if pool.services]):
-        yield f"K3s uses BGP, and the plan announces addresses only by L2. If the pool {listed(names)} needs BGP, set that up on Talos yourself."
+        yield f"K3s uses BGP, and the plan announces IP addresses only on L2. If the pool {listed(names)} needs BGP, set that up on Talos yourself."
 
 
 # ---- Cilium ----
@@ -139,7 +139,7 @@ def for_cilium(home: Home) -> list[dict[str, Any]]:
 
 
 def _block(found: tuple[str, str] | None) -> dict[str, Any]:
-    start, stop = found or (decide("the first free address"), decide("the last free address"))
+    start, stop = found or (decide("the first free IP address"), decide("the last free IP address"))
     return {"start": start, "stop": stop}
 
 
@@ -175,7 +175,7 @@ def _metallb_object(kind: str, namespace: str, name: str, spec: dict[str, Any]) 
 
 
 def _addresses(found: tuple[str, str] | None) -> dict[str, Any]:
-    return {"addresses": ["-".join(found) if found else decide("addresses of your network that nothing else uses, as FIRST-LAST")]}
+    return {"addresses": ["-".join(found) if found else decide("IP addresses in your network that nothing else uses, as FIRST-LAST")]}
 
 
 def _allocation(pool: _OwnPool, home: Home) -> dict[str, Any]:

@@ -29,7 +29,7 @@ _FOR_NVIDIA = {
     }
 }
 _ABOUT_GATES = (
-    "K3s has objects whose kinds need these. Check them if you raise `target.kubernetes`: the API server does not start with an unknown gate."
+    "K3s has objects whose kinds need these flags. Check them if you raise `target.kubernetes`: the API server does not start with an unknown gate."
 )
 
 
@@ -49,11 +49,11 @@ def patches_of(home: Home, machine: Machine) -> list[Patch]:
     of_kubelet = flags.of_kubelet(home.source.cluster[ObjectKey("Node", "", name)])
     of_vlans = vlans.patch(machine.facts.hardware, machine.address, str(networks_of(home.source).pods))
     patches = [
-        Patch("talos/control-plane-flags.yaml", "The flags of K3s' servers that are safe on Talos.", flags.patch(of_cluster)),
+        Patch("talos/control-plane-flags.yaml", "The flags of the K3s servers that are safe on Talos.", flags.patch(of_cluster)),
         Patch("talos/feature-gates.yaml", _ABOUT_GATES, flags.gates(of_cluster) if _needs_the_gates_of_k3s(home) else []),
         Patch(f"talos/kubelet-{name}.yaml", f"The flags of the kubelet on {name} that are safe on Talos.", flags.patch(of_kubelet)),
-        Patch(NVIDIA_PATCH, "For the nodes with a GPU of NVIDIA.", [_FOR_NVIDIA] if machine in home.with_nvidia else []),
-        Patch(f"talos/vlans-{name}.yaml", f"The VLANs of {name}, as on K3s. net0 is the card with the node's address.", [*of_vlans]),
+        Patch(NVIDIA_PATCH, "For the nodes with an NVIDIA GPU.", [_FOR_NVIDIA] if machine in home.with_nvidia else []),
+        Patch(f"talos/vlans-{name}.yaml", f"The VLANs of {name}, as on K3s. net0 is the network interface with the node's IP address.", [*of_vlans]),
     ]
     return [patch for patch in patches if patch.documents]
 
@@ -80,7 +80,7 @@ def doubts(home: Home) -> Iterator[str]:
         for node in nodes:
             found += flags.of_kubelet(node)
         if found:
-            yield f"K3s runs with {options.described(found)}. Give your Talos those that you need: docs/reference/machines.md#flags-of-k3s."
+            yield f"K3s runs with {options.described(found)}. Set those that you need on Talos: docs/reference/machines.md#flags-of-k3s."
     unwritten = ((links.unwritable(one.facts.hardware, one.address), one.name) for one in home.converted if not one.is_on_vpn)
     for what, names in grouped((links.named(found), name) for found, name in unwritten if found).items():
         yield f"No patch was written for {what} of {listed(names)}. `migrate preflight` prints what to do."

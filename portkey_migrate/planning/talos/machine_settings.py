@@ -17,8 +17,8 @@ from portkey_migrate.planning.talos import machine_patches, schematics
 from portkey_migrate.systems.talos import network
 
 _QUESTIONS = {
-    "gateway": "the address of your router",
-    "nameserver": "the address of your DNS server",
+    "gateway": "the IP address of your router",
+    "nameserver": "the IP address of your DNS server",
     "storage": "the storage in Proxmox for the new disks, such as local-lvm",
 }
 
@@ -40,7 +40,7 @@ def common_settings(home: Home) -> dict[str, Setting]:
         elif key != "storage" or any(machine.vm for machine in home.converted):
             settings[key] = Setting(decide(question))
     if ending := _ending_name_server(home):
-        question = f"the address of a DNS server that needs no machine of K3s, such as your router. Talos cannot start with {ending}"
+        question = f"the IP address of a DNS server that does not depend on a K3s node, such as your router. Talos cannot start with {ending}"
         settings["nameserver"] = Setting(decide(question))
     if patches := common_patches(home.order):
         settings["patches"] = Setting(patches)
@@ -74,9 +74,9 @@ def _unknown_board(machine: Machine) -> dict[str, Setting]:
     overlays = [board.overlay for board in machine.possible_boards]
     if overlays:
         board = Setting(decide(overlays), "; ".join(f"{name}: {BOARDS[name].title}" for name in overlays))
-        return {"board": board, "installer": Setting(decide("the installer that the first lines of talos/schematic-BOARD.yaml name"))}
+        return {"board": board, "installer": Setting(decide("the installer named at the top of talos/schematic-BOARD.yaml"))}
     return {
-        "board": Setting(decide(f"the overlay of Talos for {machine.name}, such as rpi_generic, or null if it starts an ISO with UEFI")),
+        "board": Setting(decide(f"the Talos overlay for {machine.name}, such as rpi_generic, or null if it boots an ISO with UEFI")),
         "installer": Setting(decide("the installer from factory.talos.dev for that board, with the extensions of talos/schematic.yaml")),
     }
 

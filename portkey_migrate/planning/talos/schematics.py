@@ -69,11 +69,11 @@ def _text(reasons: Mapping[str, str], board: Board | None, machines: Sequence[Ma
     for machine in machines:
         build = Build(schematic.id, PROPOSED_TALOS, _platform(machine))
         images |= {build.installer, build.card_url if board else build.iso_url(machine.architecture)}
-    lines = ["# The extensions of Talos for what runs on K3s."]
+    lines = ["# The Talos extensions needed for what runs on K3s."]
     if images:
-        lines += ["# Once this file is uploaded, the Image Factory has the installer and the image to start from:"]
+        lines += ["# Once this file is uploaded, the Image Factory has the installer and the boot image:"]
         lines += [f"#   {image}" for image in sorted(images)]
-        lines += ["# If you add to this file, the ID in these changes. `migrate lint` then says what to do."]
+        lines += ["# If you add to this file, their schematic ID changes. `migrate lint` then says what to do."]
     if board:
         lines += ["overlay:", f"  image: {board.image}", f"  name: {board.overlay}"]
     lines += ["customization:", "  systemExtensions:", "    officialExtensions:" + ("" if schematic.extensions else " []")]
@@ -83,7 +83,7 @@ def _text(reasons: Mapping[str, str], board: Board | None, machines: Sequence[Ma
 
 def doubts(home: Home) -> Iterator[str]:
     if FOR_NVIDIA in files(home) and not home.with_nvidia:
-        yield f"A node with a GPU of NVIDIA needs the installer of {FOR_NVIDIA} and a patch from you: docs/reference/machines.md#extensions"
+        yield f"A node with an NVIDIA GPU needs the installer of {FOR_NVIDIA} and a patch from you: docs/reference/machines.md#extensions"
 
 
 def _extensions_in(file: str, extensions: Mapping[str, Mapping[str, str]]) -> Mapping[str, str]:

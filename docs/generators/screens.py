@@ -19,13 +19,14 @@ from docs.generators.screens_shell import ScreenError, new_shell
 REPOSITORY = Path(__file__).parents[2]
 #: How many lines a long screen keeps at least, at its beginning and at its end.
 _KEPT_LINES = {
-    "try-failure": (1, 26),
+    "try-init": (5, 3),
+    "try-prepare": (7, 3),
+    "try-rollback": (8, 4),
+    "try-failure": (1, 15),
     "init": (7, 4),
-    "plan": (17, 20),
-    "return-volumes": (3, 3),
-    "convert-machine": (28, 5),
+    "plan": (10, 10),
+    "convert-machine": (28, 3),
     "end-of-k3s": (13, 3),
-    "connect-ceph": (1, 12),
 }
 _MARKER = re.compile(r"^ *<!-- screen: (\S+) -->$", re.MULTILINE)
 _BLOCK = re.compile(

@@ -82,10 +82,8 @@ screens: $(READY) ## Run the start guides in the lab, and update the screens of 
 	@$(BIN)/python -m docs.generators.screens
 
 docs: $(READY) ## Update the generated pages in docs/
-	@$(BIN)/python -m docs.generators.checks_page > .venv/page.md && cp .venv/page.md docs/reference/checks.md
 	@$(BIN)/python -m docs.generators.reference_page > .venv/page.md && cp .venv/page.md docs/reference/commands.md
 	@$(BIN)/python -m docs.generators.supported_page > .venv/page.md && cp .venv/page.md docs/reference/supported.md
-	@$(BIN)/python -m docs.generators.state_machines_page > .venv/page.md && cp .venv/page.md docs/reference/state-machines.md
 	@$(BIN)/python -m portkey_migrate.core.plan.jsonschema > .venv/page.md && cp .venv/page.md docs/plan.schema.json
 
 site: .venv/.site-ready ## Build the manual as a site with search, in build/manual/site

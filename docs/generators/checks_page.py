@@ -1,8 +1,7 @@
-"""Prints docs/reference/checks.md from the registry. `make docs` updates the file."""
+"""The list of all checks, from the registry. On the site, it replaces docs/reference/checks.md."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator, Mapping, Sequence
 
 from portkey_migrate.commands.cli import task_checks
@@ -14,15 +13,13 @@ from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
 _HEAD = """# The checks
 
-Generated from the checks by `make docs`. Do not edit this page.
-
 A check is a condition that must be true. It blocks its transition unless it says "Only warns". The plan decides about
 [known losses and risks](#known-losses), also in a check that warns. `migrate preflight app NAME` runs the checks of an app's next transition.
 
-- **Runs before** lists the [states](state-machines.md) for which it is an *entry check*, and the tasks that run it. `app` stands for apps that
-  move one by one, and `all-at-once` for the other strategy. A check can also run among the steps of a move or a rollback, or where the plan
+- **Runs before** lists the [states](state-machines.md) for which it is an *entry check*, and the tasks that run it. `app` stands for apps in
+  a rolling migration, and `all-at-once` for the other strategy. A check can also run among the steps of a move or a rollback, or where the plan
   specifies it. The entry checks of `routed` run only for an app without a downtime. The usual states have a short name:
-{short_names}- **Scenario** makes the check fail in [the lab](lab.md): `migrate rehearse app NAME --scenario SCENARIO`, or `node NAME` for a machine.
+{short_names}- **Scenario** makes the check fail in [the lab](lab.md): `migrate rehearse app NAME --scenario SCENARIO`, or `node NAME` for a node.
 
 | check | condition | runs before | scenario |
 |---|---|---|---|
@@ -97,7 +94,3 @@ def page() -> str:
     checks = "".join(f"{row(check, tasks)}\n" for check in CHECKS.values())
     short_names = "".join(f"    - *{name}* is `{'; '.join(usual)}`\n" for name, usual in _SHORT_NAMES.items())
     return _HEAD.format(short_names=short_names) + checks + _FINDINGS + "".join(_finding(name, entry) for name, entry in FINDINGS.items())
-
-
-if __name__ == "__main__":
-    sys.stdout.write(page())

@@ -27,6 +27,7 @@ _KEPT_LINES = {
     "plan": (10, 10),
     "convert-machine": (28, 3),
     "end-of-k3s": (13, 3),
+    "rollback-vaultwarden": (1, 30),
 }
 _MARKER = re.compile(r"^ *<!-- screen: (\S+) -->$", re.MULTILINE)
 _BLOCK = re.compile(

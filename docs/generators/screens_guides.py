@@ -49,7 +49,9 @@ def three_machines(shell: Shell) -> NamedScreens:
     screen = shell.type("migrate advance")
     yield "free-machine", _part(screen, "", _closed("0-ready"))
     yield "convert-machine", _part(screen, _closed("0-ready"), _closed("1-bootstrap-talos"))
-    yield "move-app", _part(screen, "recipes is ready to move, and still runs on K3s (state: prepared).")
+    move = _part(screen, "recipes is ready to move, and still runs on K3s (state: prepared).")
+    yield "move-app", move
+    yield "advance", [screen[0], *move]
     yield "early-command", shell.type("migrate advance node pc1", _REFUSED)
     yield "status-after-early-command", shell.type("migrate status")
     yield "rollback-app", shell.type("migrate rollback app recipes")
@@ -90,6 +92,7 @@ def proxmox(shell: Shell) -> NamedScreens:
     shell.type("migrate lab wait 25h")
     shell.type("migrate advance task vm-snapshots")
     shell.type("migrate advance app vaultwarden --to protected")
+    yield "rollback-vaultwarden", shell.type("migrate rollback app vaultwarden")
 
 
 def _start_lab(shell: Shell, world: str) -> None:

@@ -20,7 +20,7 @@ from portkey_migrate.commands.rehearsal.processes import LAB
 
 _SIZE = (24, 80)
 _PASSPHRASE = "only for the simulated clusters"  # noqa: S105 (it protects nothing)
-_QUESTION_END = re.compile(r'(\[y/N\]|"(?P<name>[\w-]+)"\s+to\s+confirm:|(?P<secret>New passphrase[^\n]*|The same again):) $')
+_QUESTION_END = re.compile(r'(\[y/N\]|"(?P<name>[\w-]+)"\s+to\s+confirm:|(?P<secret>New passphrase[^\n]*|Repeat the passphrase):) $')
 _LONGEST_SILENCE = 900  # seconds; after that, the command probably waits at a question that is not known here
 #: The length of a path decides where a line is folded, so TMPDIR is not used, and the home folder has this length before its random part.
 _TEMPORARY, _HOME_LENGTH = "/tmp", 16  # noqa: S108 (only `tempfile` creates folders there)

@@ -12,8 +12,12 @@ from pathlib import Path
 
 import yaml
 
+from docs.generators import checks_page, state_machines_page
+
 DOCS = Path(__file__).resolve().parents[1]
 OUTPUT = DOCS.parent / "build" / "manual"
+#: Long lists that the program also prints. In the repository, each page only says how.
+GENERATED = {"reference/checks.md": checks_page.page, "reference/state-machines.md": state_machines_page.page}
 _NOT_SEARCHED = "---\nsearch:\n  exclude: true\n---\n\n"  # pages for developers would fill the results of an owner
 _LINK = re.compile(r"\[([^\]]+)\]\((?!https?:)([^)#\s]+)[^)\s]*\)")
 
@@ -26,7 +30,8 @@ def for_the_site(page: Path) -> str:
         path = f"`{target.relative_to(DOCS.parent)}`"
         return path if path.strip("`").endswith(link[1].strip("`/")) else f"{link[1]} ({path})"
 
-    return _LINK.sub(without_link_to_source, page.read_text(encoding="utf-8"))
+    generate = GENERATED.get(page.relative_to(DOCS).as_posix())
+    return _LINK.sub(without_link_to_source, generate() if generate else page.read_text(encoding="utf-8"))
 
 
 def menu() -> list[dict[str, list[dict[str, str]]]]:

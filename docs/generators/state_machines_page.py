@@ -1,8 +1,7 @@
-"""Generates docs/reference/state-machines.md: `python -m docs.generators.state_machines_page > docs/reference/state-machines.md`."""
+"""The diagrams of all state machines. On the site, they replace docs/reference/state-machines.md."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
 
 from portkey_migrate.commands.report.graph import state_diagram
@@ -20,7 +19,7 @@ _FIRED_BY = {
     "complete": "`migrate rollback KIND NAME`, for the steps that were postponed while Talos was off",
     "continue": "`migrate advance`, if the operator has begun a rollback with the runbook",
     "resolve": "`migrate resolve ROW --as done`",
-    "repeat": "`migrate advance`, if [a machine has lost its configuration, or the plan corrects what has failed]"
+    "repeat": "`migrate advance`, if [a node has lost its configuration, or the plan corrects what has failed]"
     "(../trouble/troubleshooting.md#the-installation-of-talos-has-failed)",
     "reopen": "the rollback of an item of the phase",
     "reset": "`migrate pin --replace`, or the rollback of the last app that had stopped together with all others",
@@ -29,8 +28,6 @@ _FIRED_BY = {
     "finish": "`migrate finish`",
 }
 _HEAD = """# The state machines
-
-Generated from `portkey_migrate/moves/state_machines/` by `make docs`. Do not edit this page.
 
 A subject changes its state only by a trigger. A trigger runs the guards on its arrow, records the transition with its rollback, runs the steps,
 and commits the new state, in this order.
@@ -91,7 +88,3 @@ def page() -> str:
         f"| rule | condition |\n|---|---|{rule_rows}",
     ]
     return "\n\n".join(parts) + "\n"
-
-
-if __name__ == "__main__":
-    sys.stdout.write(page())

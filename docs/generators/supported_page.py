@@ -3,24 +3,26 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Iterator, Mapping
+import textwrap
+from collections.abc import Iterable, Mapping
 
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.core.model.known_products import VERSIONS
 from portkey_migrate.core.model.versions import DATE
 from portkey_migrate.inspection.platform.product import INGRESS_CONTROLLERS
+from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.recipes import all_at_once
 
-_HEAD = """# What `migrate` supports
+_HEAD = """# Methods, tasks and versions
 
 Generated from the code by `make docs`. Do not edit this page.
 """
-_STATES = "`migrate advance` can stop at each gate."
-_VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](platform.md#versions).
-For a component, the version is that of its chart, and a [copied](platform.md#the-copy) one keeps the version of K3s.
-The last column shows the newest version whose program
+_SCENARIOS = "`migrate lab break` and `migrate rehearse --scenario` take these names: "
+_VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](../guides/platform.md#versions).
+For a component, the version is that of its chart, and a [copied](../guides/platform.md#the-copy) one keeps the version of K3s.
+The last column shows the newest version that
 [has run in `make e2e`](limits.md#what-has-run-for-real).
 `migrate lint` notes newer versions, except the proposed ones. `migrate doctor` prints where to download this version of Helm."""
 
@@ -29,8 +31,8 @@ _MEANINGS = {
     "app": {
         "planned": "Users are on K3s. Nothing was created on Talos",
         "prepared": "Users are on K3s. The app is created on Talos but not running",
-        "quiesced": "The app was stopped on K3s. Users are down",
-        "transferred": "Talos can use the data of the app, or will get it from the export. Users are down",
+        "quiesced": "The app was stopped on K3s. The app is down",
+        "transferred": "Talos can use the data of the app, or will get it from the export. The app is down",
         "started": "The app runs on Talos, but users do not reach it there yet",
         "routed": "Users are on Talos",
         "protected": "Users are on Talos, where backups work if the app has any. K3s can take the app back",
@@ -39,10 +41,10 @@ _MEANINGS = {
         "forgotten": "The app was deleted, and `migrate forget app NAME` has dropped it",
     },
     "node": {
-        "k3s": "The machine is a node of K3s",
-        "drained": "Its Pods run on other nodes of K3s",
-        "removed": "It is no longer a node of K3s, nor a member of its etcd",
-        "detached": "The K3s disk of a VM is detached and kept. For any other machine, the operator has confirmed which disk is erased",
+        "k3s": "The machine is a K3s node",
+        "drained": "Its Pods run on other K3s nodes",
+        "removed": "It is no longer a K3s node or an etcd member",
+        "detached": "The K3s disk of a VM is detached and kept. On any other machine, you have confirmed which disk is erased",
         "absent": "The VM does not exist yet",
         "provisioned": "The VM exists, without Talos",
         "installed": "It runs Talos from its own disk",
@@ -65,16 +67,6 @@ def _table(title: str, about: str, columns: str, rows: Iterable[tuple[str, ...]]
     names = columns.split(" | ")
     lines = [f"## {title}", "", about, "", f"| {columns} |", "|" + "---|" * len(names), *("| " + " | ".join(row) + " |" for row in rows)]
     return "\n".join(lines)
-
-
-def _states(kind: str) -> Iterator[tuple[str, str, str]]:
-    """One row, and one more for each method with other states."""
-    usual = kinds.lifecycle(kind, "")
-    yield f"`{kind}`", ", ".join(usual.states), ", ".join(usual.gates)
-    for method in METHODS.values():
-        own = kinds.lifecycle(kind, method.name)
-        if method.kind == kind and own.states != usual.states:
-            yield f"`{kind}`, method `{method.name}`", ", ".join(own.states), ", ".join(own.gates)
 
 
 def _products(found: Mapping[str, type[object]]) -> list[tuple[str, str]]:
@@ -102,20 +94,20 @@ def page() -> str:
         for method in methods.values()
         if method.kind == "task" and "back" in method.words  # the others are the keys `ask`, `done` and `run` of a task
     ]
-    states = [row for kind in kinds.KINDS for row in _states(kind)]
     meanings = [(f"`{name}`", f"`{state}`", meaning) for name in kinds.KINDS for state, meaning in _MEANINGS[name].items()]
     versions = [(name, row.proposed or "as on K3s", row.program, row.has_run or "none") for name, row in VERSIONS.items()]
     clusters = "The key `{}:` of a cluster in `phases/migration.yaml`."
     parts = [
         _HEAD.strip(),
-        _table("Kinds of subjects", _STATES, "kind | states in order | gates", states),
-        _table("States", "A method can skip states.", "kind | state | meaning", meanings),
+        _table("States", "They are listed in their order. A method can skip states.", "kind | state | meaning", meanings),
         _table("Methods", "The key `method:` of an app in `phases/apps.yaml`.", "method | kind | how it moves | a rollback", moves),
-        _table("Methods for everything at once", "The same keys, in a plan with `all-at-once`.", "method | how it moves | a rollback", at_once),
+        _table("Methods in an all-at-once migration", "The same keys, in a plan with `all-at-once`.", "method | how it moves | a rollback", at_once),
         _table("Tasks", "The item `task: NAME` of a phase.", "task | what it does | a rollback", tasks),
         _table("GitOps engines", clusters.format("gitops"), "product | what happens", _products(platforms.GITOPS_ENGINES)),
         _table("Ingress controllers", clusters.format("ingress"), "product | what happens", controllers),
-        _table("Versions", _VERSIONS, "product | proposed | its program, if the number differs | has run", versions),
+        _table("Versions", _VERSIONS, "product | proposed | app version, if it differs | has run", versions),
+        "## Scenarios of the lab",
+        textwrap.fill(f"{_SCENARIOS}{', '.join(f'`{name}`' for name in scenarios.names())}.", 150, break_on_hyphens=False),
     ]
     return "\n\n".join(parts) + "\n"
 

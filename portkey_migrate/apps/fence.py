@@ -36,7 +36,7 @@ from portkey_migrate.core.cluster.names import (
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.items import Item
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
@@ -153,7 +153,7 @@ class LabelFence(Fence):
         """Without the namespace, the change would create it, and its undo would delete it with all that it has by then."""
         observed = context.get(ref)
         if observed.object is None and not context.rolling_back:
-            raise Blocked(f"namespace {self.namespace} is not on the {self.side}")
+            raise Blocked(f"namespace {self.namespace} is not on {CLUSTERS[self.side]}")
         return observed
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -325,7 +325,7 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
     """Where Pod starts are blocked by a quota, which applies to a whole namespace, that namespace has only one app."""
     inventory = inventory_of(context)
     quotas = [
-        f"{namespace}/{quota['metadata']['name']} on the {side}"
+        f"{namespace}/{quota['metadata']['name']} on {CLUSTERS[side]}"
         for side in context.sides
         for namespace in inventory.namespaces
         if not inventory.has_namespace_fence

@@ -180,7 +180,7 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
         _refuse_wrong_copy(app, name, found, copies=copies, is_stated=bool(settings.way))
         _refuse_copy_for_several_apps(app, claim, assignment)
         if is_for_one_pod(there):
-            fix = "bind its PV to a ReadWriteOnce PVC of the same name: docs/reference/volumes.md#access-modes"
+            fix = "bind its PV to a ReadWriteOnce PVC of the same name: docs/reference/volumes.md#a-pvc-is-readwriteoncepod"
             refuse(app, f"PVC {name} is ReadWriteOncePod, so no Pod can copy it while the app runs", fix)
     elif way not in (DISK, way_without_copy(found)):
         fix = FileEdit(to_copy=f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}")

@@ -18,7 +18,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec, stopped_fields
 from portkey_migrate.core.hints import Fix, Fixes
-from portkey_migrate.core.model import Member, Ref, Side, Volume, matches, value_at
+from portkey_migrate.core.model import CLUSTERS, Member, Ref, Side, Volume, matches, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -66,7 +66,7 @@ def _quiet(context: Context, side: Side) -> CheckResult:
             return block(f"{member.kind} {member.name} was started again", **values)
     if pods:
         names = ", ".join(str(pod["metadata"]["name"]) for pod in pods)
-        return not_yet(f"{names} has not ended yet", watch=Ref(side, "Pod", _namespace(pods), ""), waits_for="Pods to end", **values)
+        return not_yet(f"{names} has not ended yet", watch=Ref(side, "Pod", _namespace(pods), ""), waits_for="Pods to terminate", **values)
     if attached:
         watch = Ref(side, "VolumeAttachment", "", "")
         return not_yet(f"the volume is still attached to {', '.join(attached)}", watch=watch, waits_for="the volume to be detached", **values)
@@ -142,7 +142,7 @@ def source_pods_have_ended(context: Context) -> CheckResult:
     record_nodes(context, "source", pods)
     if ending:
         watch = Ref("source", "Pod", _namespace(pods), "")
-        result = not_yet(f"{', '.join(ending)} has not ended yet", watch, "Pods to end", value=len(ending), threshold=0, cluster="source")
+        result = not_yet(f"{', '.join(ending)} has not ended yet", watch, "Pods to terminate", value=len(ending), threshold=0, cluster="source")
         return with_known_end(result, pods, context, waits=True)
     if pods:
         return ok(f"{count(len(pods), 'Pod runs', 'Pods run')} on K3s, none is Terminating", value=0, threshold=0, cluster="source")
@@ -229,7 +229,7 @@ def _one_writer(context: Context, side: str) -> CheckResult:
         if len(clients) != 1:
             return not_yet(f"{image} has {len(clients)} watchers, expected 1", waits_for="the image to be opened once", **values)
         if not nodes:
-            return not_yet(f"no ready Pod on the {side}", watch=Ref(side, "Pod", _namespace(pods), ""), waits_for="Pods to be ready", **values)
+            return not_yet(f"no ready Pod on {CLUSTERS[side]}", watch=Ref(side, "Pod", _namespace(pods), ""), waits_for="Pods to be ready", **values)
         if clients[0].partition(":")[0] not in _addresses(context, side, pods):
             where = ", ".join(nodes)
             return not_yet(
@@ -292,7 +292,7 @@ def _other_users(context: Context) -> Iterator[tuple[str, str, bool]]:
         claims = _claimed_shares(context, side)
         for kind, namespace, name, pods in _running(context, side):
             for share, writes in shares_of_pod(pods, {claim: one for (place, claim), one in claims.items() if place == namespace}):
-                yield from ((f"{kind} {namespace}/{name} on the {side}", mine, writes) for mine in inventory.shares if overlap(share, mine))
+                yield from ((f"{kind} {namespace}/{name} on {CLUSTERS[side]}", mine, writes) for mine in inventory.shares if overlap(share, mine))
 
 
 def _running(context: Context, side: str) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:

@@ -33,7 +33,7 @@ def refuse_if_moved_or_gone(app: App, context: Context) -> None:
         return
     assigned = on_k3s.apps[app.name]
     if context.has_target and "target" in context.identity and (running := _running(app, _on_talos(app, assigned.workloads, context))):
-        refuse(app, f"it already runs on Talos ({_named(running)}), and not on K3s", Fix(to_copy=f"migrate adopt app {app.name}"))
+        refuse(app, f"it runs on Talos already ({_named(running)}), and not on K3s", Fix(to_copy=f"migrate adopt app {app.name}"))
     if not assigned.workloads and assigned.problems and all(problem.is_not_found for problem in assigned.problems):
         what, fix, _ = assigned.problems[0]
         refuse(app, f"it no longer exists on K3s: {what}", Fix(f"{fix}, or if it was deleted", f"migrate forget app {app.name}"))

@@ -343,8 +343,8 @@ def changes(before: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
         old, new = before["apps"][name], now["apps"][name]
         yield from (
             f"{name}: {one}"
-            for part in ("host", "workload", "volume", "folder")
-            for one in _lists(part, old.get(f"{part}s", new[f"{part}s"]), new[f"{part}s"])
+            for key, word in {"hosts": "host", "workloads": "workload", "volumes": "volume", "folders": "directory"}.items()
+            for one in _lists(word, old.get(key, new[key]), new[key])
         )
         for volume in sorted(old["volumes"].keys() & new["volumes"].keys()):
             if old["volumes"][volume] != new["volumes"][volume]:

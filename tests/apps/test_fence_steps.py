@@ -25,7 +25,7 @@ def context(**changes):
 
 
 def test_label_never_creates_its_namespace():
-    with pytest.raises(Blocked, match="namespace media is not on the source"):
+    with pytest.raises(Blocked, match="namespace media is not on K3s"):
         CLOSE.observe(NAMESPACE, context(), attempted=False)
 
 

@@ -78,4 +78,4 @@ def test_files_are_written_for_a_machine_of_an_earlier_release(release, tmp_path
 def test_command_is_refused_if_migrate_has_installed_no_machine(tmp_path, monkeypatch):
     with replay.operator_at(replay.Point("d6c8758a", "ceph", "committed"), tmp_path, monkeypatch) as operator:
         result = operator.run_command("talos")
-        assert (result.code, "no machine runs with" in result.err) == (3, True)
+        assert (result.code, "no node runs with" in result.err) == (3, True)

@@ -49,7 +49,7 @@ def test_refusal_of_several_objects_says_which_are_accepted():
 
 
 def test_accepted_risk_stays_a_warning_and_is_in_the_question():
-    result = report(context_with("app/wiki:backup:wiki/data"), "backup", ["wiki/data"], "it is old", "make one")
+    result = report(context_with("app/wiki:backup:wiki/data"), "backup", ["wiki/data"], "it is old", "combine both into one")
     assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("warn", "Known risk: it is old.")
 
 

@@ -116,7 +116,7 @@ def test_volume_with_the_only_copy_gets_its_policy_back_only_while_it_has_its_cl
 def test_app_is_not_committed_on_another_volume():
     context, claim = retained(uid="2")
     claim["spec"]["volumeName"] = "empty"
-    assert gitops_keeps_the_claims(context).message == "claim notes/data was deleted on Talos, and its data is in volume new"
+    assert gitops_keeps_the_claims(context).message == "PVC notes/data was deleted on Talos, and its data is in PV new"
 
 
 def test_volumes_of_a_replicated_database_are_found_by_their_owner():

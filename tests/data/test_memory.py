@@ -59,7 +59,7 @@ def look(clusters):  # noqa: F811 - a fixture
 @pytest.mark.parametrize("files", [NO_FILES, SNAPSHOT, LOG])
 def test_cache_is_one_decision_that_covers_its_files(look, files):
     result = look("cache", files=files)
-    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("ok", "Lost as a cache, by the plan: 28 keys of speedtest/speedtest.")
+    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("ok", "Lost, because the plan marks it as a cache: 28 keys of speedtest/speedtest.")
 
 
 @pytest.mark.parametrize(

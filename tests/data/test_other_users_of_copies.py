@@ -42,7 +42,7 @@ def test_other_pod_on_a_copied_claim_is_found_before_the_downtime(clusters, stra
         del context.systems["target"]
     before = {check.id: check for check in kinds.entry_checks(method, kinds.lifecycle_of(method, replace(APP, method="copy")), "quiesced", context)}
     result = before[CHECK].run(context)
-    assert (result.verdict, result.message) == ("block", f"Pod a-look on the source mounts {NAME}")
+    assert (result.verdict, result.message) == ("block", f"Pod a-look on K3s mounts {NAME}")
 
 
 @pytest.mark.parametrize("meta", [{"annotations": {MADE_BY: "pm-1"}}, {"ownerReferences": [{"kind": "Job", "name": f"volsync-src-{NAME}"}]}])

@@ -152,4 +152,4 @@ def test_one_lost_connection_hides_no_data(look):
 
 def test_unreadable_folder_of_a_volume_is_named(look):
     reply = replace(listing(), stderr="find: '/root': Permission denied\nfind: '/data/own': Permission denied\n")
-    assert look(reply, mount="data:/data").message == "these files end with their Pod: speedtest/speedtest:/data/own (emptyDir, size unknown)"
+    assert look(reply, mount="data:/data").message == "these files are lost with their Pod: speedtest/speedtest:/data/own (emptyDir, size unknown)"

@@ -151,14 +151,14 @@ def test_mount_that_does_not_write_stops_only_a_new_plan(settings):
 def test_remedy_within_one_app_is_one_claim():
     claim = bound("notes", local("/srv/notes"))
     said = refusal([*mounting("notes", claim_of("notes"), host_path("/srv/notes/2027")), *claim])
-    assert "let all of them mount only claim home/notes, with a subPath for a folder in it (docs" in said
+    assert "let all of them mount only PVC home/notes, with a subPath for a directory in it (docs" in said
     assert refusal([*mounting("notes", claim_of("notes")), *claim]) == ""
 
 
 def test_remedy_for_a_folder_around_a_claim_is_that_folder_in_one_app():
     other = mounting("other", host_path("/srv"))
     said = refusal([*NOTES, *other])
-    assert "mount only the hostPath /srv, with a subPath for a folder in it. Then, in phases/apps.yaml, make one app of it and Deployment" in said
+    assert "mount only the hostPath /srv, with a subPath for a directory in it. Then, in phases/apps.yaml, combine it and Deployment" in said
     assert refusal([*mounting("notes", host_path("/srv")), *bound("notes", local("/srv/notes")), *other], members=("notes", "other")) == ""
 
 
@@ -191,17 +191,17 @@ def test_share_of_a_pod_leads_to_its_folder_but_the_pod_is_no_other_user(path):
     objects = [*claiming("notes", nfs(path, "10.43.0.9")), *file_server(host_path("/srv"))]
     assert refusal(objects) == ""
     assert "/srv/notes of Deployment home/other" in refusal([*objects, *mounting("other", host_path("/srv/notes"))])
-    assert "claim home/other" in refusal([*objects, *claiming("other", nfs(path, "server.home.svc.cluster.local"))])
+    assert "PVC home/other" in refusal([*objects, *claiming("other", nfs(path, "server.home.svc.cluster.local"))])
 
 
 def test_claim_of_a_stateful_set_has_a_user():
     template = {"volumeClaimTemplates": [{"metadata": {"name": "data"}}]}
     other = mounting("other", kind="StatefulSet", spec=template, container={"volumeMounts": [{"name": "data", "mountPath": "/data"}]})
-    assert "claim home/data-other-0" in refusal([*COPIED["hostPath"], *other, *bound("data-other-0", local("/srv/notes/0"))], edition=0)
+    assert "PVC home/data-other-0" in refusal([*COPIED["hostPath"], *other, *bound("data-other-0", local("/srv/notes/0"))], edition=0)
 
 
 def test_others_in_the_folder_of_a_volume_are_named():
     objects = [*NODES, *NOTES, *mounting("saver", host_path("/srv")), *bound("unused", nfs("/srv/notes")), *claiming("far", local("/srv", "shed"))]
     cluster = SimpleNamespace(list=lambda _, kind, *__: [found for found in objects if found["kind"] == kind])
     accesses = FolderAccesses(cluster)
-    assert [other.what for other in accesses.beside(accesses.of_volume(NOTES[-1]))] == ["/srv of Deployment home/saver", "claim home/unused"]
+    assert [other.what for other in accesses.beside(accesses.of_volume(NOTES[-1]))] == ["/srv of Deployment home/saver", "PVC home/unused"]

@@ -31,7 +31,7 @@ def result_of(check, context):
         ({"copyMethod": "Direct", "cacheStorageClassName": "longhorn"}, "cacheStorageClassName longhorn"),
         ({"copyMethod": "Clone", "storageClassName": "longhorn"}, "storageClassName longhorn"),
         ({"copyMethod": "Snapshot", "volumeSnapshotClassName": "snapshots"}, "volumeSnapshotClassName snapshots"),
-        ({"copyMethod": "Snapshot"}, "rancher.io/local-path on Talos cannot"),
+        ({"copyMethod": "Snapshot"}, "rancher.io/local-path on Talos does not support"),
     ],
 )
 def test_backup_is_refused_until_talos_has_its_storage(restic, words):
@@ -45,7 +45,7 @@ def test_backup_is_refused_until_talos_has_its_storage(restic, words):
 def test_backup_of_a_chart_is_refused_if_flux_upgrades_the_release(labels, verdict):
     context = context_of([backup({"annotations": {"meta.helm.sh/release-name": "notes"}, "labels": labels}, restic={})])
     result = result_of("backups-can-continue", context)
-    assert (result.verdict, "the repository of K3s again" in result.message, "beside the release" in result.fix) == (verdict, True, True)
+    assert (result.verdict, "back to the K3s backup repository" in result.message, "outside the release" in result.fix) == (verdict, True, True)
 
 
 @pytest.mark.parametrize(("created", "verdict"), [("2026-03-01T12:00:00Z", "ok"), ("2026-02-01T12:00:00Z", "block")])

@@ -140,7 +140,7 @@ def test_silent_node_results_in_a_warning_after_twenty_seconds(blocklisting: Clu
     assert (second.verdict, second.values["silent"]) == ("warn", True)
 
 
-@pytest.mark.parametrize("other", ["copied claim", "share"])
+@pytest.mark.parametrize("other", ["copied PVC", "share"])
 def test_move_waits_for_a_silent_node_that_can_write_outside_ceph(blocklisting: Clusters, other: str) -> None:
     """The blocklist would stop only its writes to the image."""
     inventory, local = blocklisting.inventory, Volume(NAME, "files", "pvc-2", "1Gi", "local-path", way="copy")

@@ -48,7 +48,7 @@ def test_running_pods_are_writers_and_ended_ones_are_not(clusters: Clusters, sid
     clusters.inventory = replace(clusters.inventory, shares=(FOLDER,))
     (clusters.source if side == "source" else clusters.target).put(*objects)
     result = check_by_id("folders-have-no-other-writers").run(clusters.context())
-    named = ", ".join(f"{one} on the {side}" for one in writers)
+    named = ", ".join(f"{one} on {'K3s' if side == 'source' else 'Talos'}" for one in writers)
     access = result.message if writers else result.values["access"]
     assert access.startswith(f"{named} can also write to {FOLDER}" if writers else f"only the app writes to {FOLDER}")
 

@@ -82,7 +82,7 @@ class Home(Case):
             self.hosts[asked[1]].stop()
         elif asked := re.search(r"with K3s out of (\S+), and keep it", question):
             self.start_new_card(asked[1])
-        elif asked := re.search(r"Start (\S+) from the Talos ISO", question):
+        elif asked := re.search(r"Boot (\S+) from the Talos ISO", question):
             self.talos[asked[1]].disks = hardware.behind_boot_stick(deepcopy(self.hosts[asked[1]].disks))
             self.talos[asked[1]].start_from_iso()
         elif asked := re.search(r"Switch (\S+) off\b.* K3s (disk|back)", question):

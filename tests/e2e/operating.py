@@ -19,7 +19,7 @@ from tests.e2e.site.waiting import Repeated
 
 PLAN_NAME = "home"
 SHORTENED = re.compile(r"^More: migrate (\w+ -o wide)", re.MULTILINE)
-QUESTION_END = re.compile(r"(\[y/N\]|to\s+confirm:|copies of the journal:|The same again:) ?$")
+QUESTION_END = re.compile(r"(\[y/N\]|to\s+confirm:|copies of the journal:|Repeat the passphrase:) ?$")
 
 
 def install_wheel(folder, source=programs.REPOSITORY):

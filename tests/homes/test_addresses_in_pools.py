@@ -32,7 +32,7 @@ def test_vip_in_the_pool_of_talos_is_refused_until_it_is_outside(load):
     home = planned(load, vip="192.0.2.241")
     assert CHECK in blocks(home)
     result = result_of(home)
-    assert "CiliumLoadBalancerIPPool talos in talos/load-balancer.yaml contains 192.0.2.241 (the VIP of Talos)" in result["why"]
+    assert "CiliumLoadBalancerIPPool talos in talos/load-balancer.yaml contains 192.0.2.241 (the Talos VIP)" in result["why"]
     assert "choose a `vip` outside the pool" in result["fix"]
     home.edit("phases/migration.yaml", "vip: 192.0.2.241", "vip: 192.0.2.240")
     assert result_of(home)["verdict"] == "ok"

@@ -167,7 +167,7 @@ def test_directory_that_talos_lacks_blocks_until_k3s_does_without_it(load, machi
 def test_selector_for_the_servers_of_k3s_blocks(load, machines, all_at_once):
     home = load(machines, "pantry", reloader(nodeSelector={"node-role.kubernetes.io/control-plane": "true"}))
     home.init(all_at_once=all_at_once)
-    assert "which no node of Talos has" in refusal(home)
+    assert "which no Talos node has" in refusal(home)
     assert "`Exists`" in fix_of(home, CHECK)
 
 

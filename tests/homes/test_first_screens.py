@@ -32,10 +32,10 @@ def screen(home, *words):
 def test_init_and_preflight_fit_and_wide_has_the_rest(large_home):
     first = screen(large_home, "init")
     assert int(first.partition(" apps.")[0].rpartition(" ")[2]) >= 50
-    assert first.index("for you to decide:") < first.index("No app takes this data")
+    assert first.index("for you to decide:") < first.index("No app moves this data")
     assert "More: migrate init -o wide" in first
     in_full = large_home.migrate("init", "-o", "wide").text
-    assert in_full.index("claim application-9/old") < in_full.index("No backup was found")
+    assert in_full.index("PVC application-9/old") < in_full.index("No backup was found")
 
     large_home.decide()
     checks = screen(large_home, "preflight")

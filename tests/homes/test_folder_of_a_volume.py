@@ -48,8 +48,8 @@ def home(load):
 def test_both_apps_are_refused_until_the_job_gives_up_the_folder(home):
     assert "saver is refused" in home.screen
     assert blocked_apps(home) == {
-        "notes": "claim notes/notes has the same files as /srv/notes of CronJob saver/saver, and a copy would separate them",
-        "saver": "the folder /srv/notes of its K3s node has the same files as claim notes/notes, and a copy would separate them",
+        "notes": "PVC notes/notes has the same files as /srv/notes of CronJob saver/saver, and a copy would separate them",
+        "saver": "the directory /srv/notes of its K3s node has the same files as PVC notes/notes, and a copy would separate them",
     }
     assert "leave-behind: [/srv/notes]" in fix_of(home, "app-is-as-planned", "app", "notes")
     leave_folder_behind(home)
@@ -68,7 +68,7 @@ def test_printed_lines_let_all_such_jobs_end_with_k3s(load):
     home.edit("phases/migration.yaml", "\nedition:", f"\n{lines}\nedition:")
     printed = home.migrate("init", "--replan")
     assert (printed.code, [*home.plan.apps]) == (0, ["notes"])
-    assert "No app takes this data" not in printed.text
+    assert "No app moves this data" not in printed.text
     assert blocks(home) == set()
 
 
@@ -78,7 +78,7 @@ def test_job_that_saves_all_volumes_gets_the_simplest_remedy_first(load, app):
     pods_of(saver_of(home))["volumes"][0]["hostPath"]["path"] = "/srv"
     home.init(all_at_once=True)
     remedy = fix_of(home, "app-is-as-planned", "app", app)
-    assert remedy.startswith("let the CronJobs that mount it end with K3s")
+    assert remedy.startswith("leave the CronJobs that mount it behind on K3s")
     assert follow(home, remedy)
     assert ([*home.plan.apps], blocks(home)) == (["notes"], set())
 

@@ -90,7 +90,7 @@ def test_gateway_keeps_its_address_in_one_evening(load):
 )
 def test_gateway_does_not_ask_for_the_address_of_a_running_k3s(load, asking):
     home = load("three-machines", "cilium-gateway", *gateway_with(**asking))
-    assert "Gateway gateway/home asks for an address of K3s, and its copy does not" in home.init()
+    assert "Gateway gateway/home requests an IP address that K3s uses, but its copy does not" in home.init()
     assert copies(home) == {GATEWAY, "GatewayClass/cilium", "Secret/gateway/wildcard"}
     assert home.order.index("task/copy-platform") < home.order.index("app/notes") < home.order.index("task/names-lead-to-talos")
     assert home.findings() == {}

@@ -101,8 +101,8 @@ def test_certificates_are_copied_directly_after_traefik(load, all_at_once):
 def test_volume_with_the_copied_certificates_is_not_called_lost(load):
     home = load(*METALLB, *claim("kube-system", "acme"), traefik_with_a_resolver(claims=["acme"]))
     screen = home.init()
-    assert "A task copies Traefik's certificates. Name its volume in `leave-behind`" in screen
-    assert "No app takes this data" not in screen
+    assert "A task copies Traefik's certificates. Add its volume to `leave-behind`" in screen
+    assert "No app moves this data" not in screen
 
 
 def test_resolver_that_talos_will_lack_is_named(load):

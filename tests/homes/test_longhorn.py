@@ -66,7 +66,7 @@ def test_second_disk_is_mounted_as_it_is_and_takes_the_replicas(load, disk, moun
     values = {"defaultDataPath": disk["path"], "orphanResourceAutoDeletion": "replica-data"}
     nodes = [longhorn_node(name, disk) for name in MACHINES]
     home = with_disks(load(*longhorn(defaultSettings=values), *apps(100, path=disk["path"]), *nodes), system=32, mount=mount)
-    assert "The replicas of K3s stay there" in home.init()
+    assert "The replicas from K3s stay there" in home.init()
     (entry,), (volume,) = disks_in(home, "cellar")
     assert entry == {"name": "disk-0", "path": f"/var/mnt/{volume['name']}{inside}", "allowScheduling": True, "storageReserved": 1}
     assert (volume["kind"], UUID in str(volume["discovery"])) == ("ExistingVolumeConfig", True)
@@ -78,7 +78,7 @@ def test_second_disk_is_mounted_as_it_is_and_takes_the_replicas(load, disk, moun
 
 def test_disk_that_talos_cannot_mount_is_named(load):
     home = with_disks(load(*longhorn(), *apps(), *on_ssds()), mount="/mnt/ssd", file_system="btrfs")
-    assert "Longhorn gets the disk of Talos in place of /mnt/ssd/longhorn of " in home.init()
+    assert "Longhorn uses the Talos system disk instead of /mnt/ssd/longhorn on " in home.init()
     assert home.plan.nodes["cellar"].machine.patches == ()
 
 
@@ -92,7 +92,7 @@ def test_disk_for_longhorn_is_refused_as_the_disk_for_talos(load):
 def test_old_replicas_that_leave_too_little_room_are_named(load):
     home = with_disks(load(*longhorn(), *apps(100, used=80), *on_ssds(used=240)), mount="/mnt/ssd")
     home.init()
-    assert results(home)[ROOM].startswith("warn: the files of K3s take 240 GiB in /mnt/ssd/longhorn")
+    assert results(home)[ROOM].startswith("warn: the K3s files take 240 GiB in /mnt/ssd/longhorn")
 
 
 def test_folder_without_a_volume_is_named(load):
@@ -301,5 +301,5 @@ def test_data_path_that_the_manager_mounts_is_no_data_without_an_app(load):
     pods_of(manager)["volumes"] = [{"name": "data", "hostPath": {"path": SSD["path"]}}]
     pods_of(manager)["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": SSD["path"]}]
     home.k3s.put(manager)
-    assert "No app takes this data" not in with_disks(home).init()
+    assert "No app moves this data" not in with_disks(home).init()
     assert "data-on-machines-is-in-the-plan" not in blocks(home)

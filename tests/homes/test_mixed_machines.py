@@ -80,7 +80,7 @@ def test_app_does_not_move_to_a_talos_without_a_machine_for_its_image(load):
     home.init()
     build_images_for(home, "arm64")
     assert blocks(home, "app", "notes") == {CHECK}
-    assert "first give Talos a machine with arm64" in fix_of(home, CHECK)
+    assert "first give Talos a node with arm64" in fix_of(home, CHECK)
 
 
 def test_image_of_32_bits_blocks_until_the_owner_accepts_it(load):

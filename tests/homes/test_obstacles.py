@@ -81,7 +81,7 @@ def test_cause_without_lines_is_named_beside_a_taint_and_without_an_evening_that
     home = load("one-machine", {**agent("cellar", "192.0.2.12", "8Gi"), "spec": {"taints": [DESK]}}, *selecting, *apps(1))
     taint, labels = obstacles(home)
     assert "desk:NoSchedule-" in taint
-    assert ("and 27 more: app1 needs labels or devices that no machine of Talos has" in labels, "all-at-once" in labels) == (True, False)
+    assert ("and 27 more: app1 needs labels or devices that no Talos node has" in labels, "all-at-once" in labels) == (True, False)
 
 
 def test_one_command_frees_a_machine_of_any_number_of_last_replicas(load):

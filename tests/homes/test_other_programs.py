@@ -73,10 +73,10 @@ def test_programs_and_containers_are_named(planned):
 @pytest.mark.parametrize(("port", "program"), [(3000, "grafana"), (8581, "the container homebridge")])
 def test_route_to_a_program_blocks_until_it_is_accepted(planned, port, program, all_at_once):
     home = planned(*route_to(port), all_at_once=all_at_once)
-    assert "it leads to the node attic" in home.read("phases/apps.yaml")
+    assert "it points to the node attic" in home.read("phases/apps.yaml")
     [result] = results(home)
     assert result["verdict"] == "block"
-    assert f"Service panel/gauges leads to {program} on attic" in result["why"]
+    assert f"Service panel/gauges points to {program} on attic" in result["why"]
     line = "- node/attic:other-program:panel/gauges"
     assert line in result["fix"]
     home.edit("phases/migration.yaml", "\naccept-losses:", f"\naccept-losses:\n{line}")
@@ -98,7 +98,7 @@ def test_service_that_leads_to_a_port_of_k3s_or_of_a_pod_does_not_block(planned)
 )
 def test_dns_setting_that_leads_to_a_program_blocks(planned, objects, resolver, name):
     [result] = results(planned(*objects, resolver=resolver))
-    assert (result["verdict"], "leads to pihole-FTL on attic" in result["why"]) == ("block", True)
+    assert (result["verdict"], "points to pihole-FTL on attic" in result["why"]) == ("block", True)
     assert name in result["fix"]
 
 

@@ -72,7 +72,7 @@ def test_refusal_of_a_later_machine_is_a_warning(home):
     (home.folder / PLAN).write_text(home.read(PLAN) + "leave-behind: {objects: [Pod/kube-system/debug]}\n")
     printed = home.migrate("preflight")
     assert printed.code == 0
-    assert "node/porch drained-pods-come-back blocks at its turn: no controller creates these Pods again: kube-system/debug" in printed.text
+    assert "node/porch drained-pods-come-back blocks when its turn comes: no controller recreates these Pods: kube-system/debug" in printed.text
 
 
 @pytest.mark.parametrize("all_at_once", [False, True])

@@ -52,7 +52,7 @@ def test_evening_offers_no_address_of_the_lan_and_sees_no_shared_port(load):
 def test_copy_loses_only_a_class_that_talos_replaces(load, name, annotations, is_kept):
     assert cleaned("Service", of_class(name, annotations)).get("spec.loadBalancerClass") == (name if is_kept else None)
     screen = load("three-machines", TRAEFIK, of_class(name, annotations)).init()
-    assert ("Service kube-system/traefik asks for an address of K3s, and its copy does not" in screen) != is_kept
+    assert ("Service kube-system/traefik requests an IP address that K3s uses, but its copy does not" in screen) != is_kept
 
 
 @pytest.mark.parametrize(

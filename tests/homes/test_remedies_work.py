@@ -32,7 +32,7 @@ def test_remedies_lead_to_a_plan_that_passes_or_to_other_hardware(load, seed):
     home = load(*random_home(seed))
     home.ssh = lambda machine, line: GRAFANA if machine == "attic" and "-Htulpn" in line else None
     first_screen = home.init()
-    if "To plan one evening: migrate init --replan --strategy all-at-once" in first_screen:
+    if "To plan an all-at-once migration: migrate init --replan --strategy all-at-once" in first_screen:
         follow(home, "migrate init --replan --strategy all-at-once")
     seen = []
     while refusal := next_refusal(home):
@@ -41,7 +41,7 @@ def test_remedies_lead_to_a_plan_that_passes_or_to_other_hardware(load, seed):
         seen.append(refusal)
         cause, remedy = refusal
         if not follow(home, remedy):
-            assert "add a machine" in remedy, f"nothing to paste for: {cause}\n{remedy}"
+            assert "add a node" in remedy, f"nothing to paste for: {cause}\n{remedy}"
             return
         if cause.startswith("No order was found"):
             follow(home, "migrate init --replan")

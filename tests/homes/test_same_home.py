@@ -47,13 +47,13 @@ def results(home, check):
 )
 def test_new_talos_gets_the_networks_of_k3s(load, network, options, first_address, expected):
     home = with_pod_network(load("three-machines", {**API_SERVER, "spec": {"clusterIP": first_address}}, *website("wiki", "wiki")), network, options)
-    assert "Talos gets the network" not in home.init()
+    assert "Talos gets the CIDR" not in home.init()
     assert (home.plan.target.facts["pods"], home.plan.target.facts["services"]) == expected
 
 
 @pytest.mark.parametrize(
     ("cause", "all_at_once", "reason"),
-    [(BGP, False, "announces 10.42.0.0/16 by BGP"), (BGP, True, ""), (CILIUM_POOL, True, "10.0.0.0/8 of K3s overlaps its Service network")],
+    [(BGP, False, "announces 10.42.0.0/16 by BGP"), (BGP, True, ""), (CILIUM_POOL, True, "10.0.0.0/8 overlaps its Service CIDR")],
 )
 def test_init_names_the_reason_for_another_network(load, cause, all_at_once, reason):
     home = with_pod_network(load("three-machines", API_SERVER, cause, *website("wiki", "wiki")))
@@ -99,7 +99,7 @@ def test_address_of_a_pod_is_a_loss_also_with_equal_networks(load, objects):
     home = with_pod_network(load("three-machines", API_SERVER, *website("wiki", "wiki"), *objects))
     home.init()
     [loss] = results(home, "app-trusts-the-new-proxies")
-    assert "10.42.1.7 in the objects of wiki is the address of a Pod on K3s" in loss["why"]
+    assert "10.42.1.7 in the objects of wiki is the IP address of a Pod on K3s" in loss["why"]
 
 
 def test_cluster_ip_of_an_app_is_kept_in_the_same_network(load):
@@ -115,7 +115,7 @@ def test_cluster_ip_says_which_network_a_talos_of_the_owner_needs(load):
     home = with_pod_network(load("one-machine", API_SERVER, *website("wiki", "wiki", env=["10.43.0.1"])))
     home.init()
     (result,) = results(home, "app-needs-no-cluster-ip")
-    assert (result["verdict"], result["fix"]) == ("warn", "create Talos with the Service network 10.43.0.0/16")
+    assert (result["verdict"], result["fix"]) == ("warn", "create Talos with the Service CIDR 10.43.0.0/16")
 
 
 # ---- Secrets ----

@@ -39,7 +39,7 @@ def test_later_user_has_to_join_the_app(load):
     home = planned(load, "copy")
     home.k3s.put(user_of("/pool/media/music", "media"))
     home.edit("phases/apps.yaml", "    method:", "    select: [{namespace: media, names: [Deployment/fetcher, Deployment/player]}]\n    method:")
-    assert "make one app of it and Deployment media/tagger" in remedy(home)
+    assert "combine it and Deployment media/tagger" in remedy(home)
     home.edit("phases/apps.yaml", "Deployment/player]", "Deployment/player, Deployment/tagger]")
     assert remedy(home) == ""
 
@@ -69,4 +69,4 @@ def test_rehearsal_names_its_limit_for_a_disk(load):
 def test_question_names_what_the_own_manifest_has_to_mount(load):
     checks = planned(load, "copy").preflight("app", "media")
     [result] = (check for check in checks if check["check"] == "host-paths-exist-on-talos")
-    assert "the claim media-pool-media in place of the hostPath /pool/media, its subPath" in str(result)
+    assert "the PVC media-pool-media in place of the hostPath /pool/media, its subPath" in str(result)

@@ -26,7 +26,7 @@ def test_small_machine_becomes_a_worker(load, all_at_once):
 
 def test_home_whose_only_large_machine_is_its_server_is_offered_an_evening(load):
     home = with_small(load, "cellar", "porch")
-    assert "--strategy all-at-once Or add a machine with at least 2 GB" in home.init()
+    assert "--strategy all-at-once Or add a node with at least 2 GB" in home.init()
     assert any("too small" in result["why"] for result in home.preflight() if result["check"] == "plan-can-finish")
 
 

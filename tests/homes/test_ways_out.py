@@ -31,8 +31,8 @@ def data_on(*machines):
 
 def test_one_machine_with_cloudnative_pg_is_not_sent_to_an_evening(load):
     screen = load("one-machine", *DATABASE).init()
-    assert "Join an empty VM or PC to K3s, and run `migrate init --replan`. shop cannot move in one evening" in screen
-    assert "all-at-once" not in screen
+    assert "Join an empty VM or PC to K3s, and run `migrate init --replan`. shop cannot move in an all-at-once migration" in screen
+    assert "--strategy all-at-once" not in screen
 
 
 def test_one_machine_gets_a_conversion_once_a_second_has_joined(load):
@@ -48,18 +48,18 @@ def test_one_machine_gets_a_conversion_once_a_second_has_joined(load):
 
 
 def test_first_screen_of_an_evening_names_the_database_that_cannot_move(load):
-    assert "shop cannot move in one evening" in load("one-machine", *DATABASE).init(all_at_once=True)
+    assert "shop cannot move in an all-at-once migration" in load("one-machine", *DATABASE).init(all_at_once=True)
 
 
 def test_data_on_each_machine_is_sent_to_an_evening(load):
     screen = load("three-machines", *data_on(*MACHINES)).init()
-    assert "Move everything at once, in one evening: migrate init --replan --strategy all-at-once Or give this data" in screen
+    assert "Switch to an all-at-once migration: migrate init --replan --strategy all-at-once Or put this data" in screen
 
 
 def test_data_on_each_machine_needs_another_way_with_cloudnative_pg(load):
     screen = load("three-machines", *data_on(*MACHINES), *DATABASE).init()
-    assert "on another machine, or add a machine for Talos." in screen
-    assert "all-at-once" not in screen
+    assert "on another node, or add a node for Talos." in screen
+    assert "--strategy all-at-once" not in screen
 
 
 def test_line_that_stops_an_operators_pods_names_a_field_of_its_object(load):
@@ -75,7 +75,7 @@ def test_line_that_stops_an_operators_pods_names_a_field_of_its_object(load):
 def test_reason_that_stops_several_apps_is_said_once(load):
     """A control plane takes all the memory of porch."""
     screen = load("one-machine", agent("cellar", "192.0.2.12", "8Gi"), agent("porch", "192.0.2.13", "1472Mi"), *data_on("attic", "cellar")).init()
-    assert "app/attic and app/cellar: Talos (porch) has no room" in screen
+    assert "app/attic and app/cellar: Talos (porch) has no capacity" in screen
 
 
 def test_small_machine_stays_a_worker_if_a_larger_one_can_be_a_control_plane(load):
@@ -94,7 +94,7 @@ def test_pod_of_an_operator_does_not_select_the_node_on_which_it_runs(load):
 def test_one_machine_is_not_only_told_to_name_a_context(load):
     home = load("one-machine", SHOP, *website("shop", "shop"))
     home.init()
-    assert "Next: migrate init --replan (after a second machine has joined K3s)" in home.migrate("preflight", "app", "shop").text
+    assert "Next: migrate init --replan (after a second node has joined K3s)" in home.migrate("preflight", "app", "shop").text
 
 
 def test_missing_secret_is_not_looked_for_in_an_operator_that_the_home_lacks(load):

@@ -87,7 +87,7 @@ def test_change_of_the_strategy_does_not_take_a_retired_machine_back(load):
     before = home.read("phases/migration.yaml")
     refused = home.migrate("init", "--replan", "--strategy", "all-at-once")
     assert (refused.code, home.read("phases/migration.yaml")) == (2, before)
-    assert "only the strategy rolling" in refused.text
+    assert "only a rolling" in refused.text
 
 
 @pytest.mark.parametrize(
@@ -96,8 +96,8 @@ def test_change_of_the_strategy_does_not_take_a_retired_machine_back(load):
         ("--board shed=rpi_5", "K3s has no node shed"),
         ("--board porch=pi", "with one of: rpi_generic"),
         ("--retire shed", "K3s has no node shed"),
-        ("--retire attic --retire cellar --retire porch", "no machine is left"),
-        ("--retire porch --strategy all-at-once", "only the strategy rolling"),
+        ("--retire attic --retire cellar --retire porch", "no node is left"),
+        ("--retire porch --strategy all-at-once", "only a rolling"),
     ],
 )
 def test_impossible_option_writes_nothing(load, options, error):

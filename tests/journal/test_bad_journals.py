@@ -128,7 +128,7 @@ def test_read_only_folder_is_refused(state: Path, open_journal: Open) -> None:
 
 
 def test_file_in_place_of_the_folder_is_refused(state: Path, open_journal: Open) -> None:
-    state.write_text("not a folder")
+    state.write_text("not a directory")
     with pytest.raises(JournalUnwritable):
         open_journal()
 

@@ -42,7 +42,7 @@ def test_copy_opens_only_with_its_passphrase_and_only_unchanged():
     encrypted = KEY.encrypt(b"journal")
     assert opened(encrypted) == opened(KEY.encrypt(b"journal", as_text=True)) == b"journal"
     with pytest.raises(CopyRefused):
-        opened(encrypted, "another passphrase")
+        opened(encrypted, "a different passphrase")
     changed = [encrypted[:n] + bytes([encrypted[n] ^ 1]) + encrypted[n + 1 :] for n in range(len(encrypted))]
     for content in (*changed, encrypted[:-1], encrypted + b"x", b""):
         with pytest.raises(CopyRefused):
@@ -193,7 +193,7 @@ def copies_in(server, settings, events):
         yield copies
 
 
-@pytest.mark.parametrize(("passphrase", "warnings"), [(PASSPHRASE, 0), ("another passphrase", 1)])
+@pytest.mark.parametrize(("passphrase", "warnings"), [(PASSPHRASE, 0), ("a different passphrase", 1)])
 def test_command_that_has_stored_a_copy_warns_of_a_changed_passphrase(tmp_path, passphrase, warnings):
     state_files.replace(tmp_path / "passphrase", passphrase.encode())
     settings, events = Settings(str(tmp_path / "settings.yaml"), values={"passphrase": f"file:{tmp_path / 'passphrase'}"}), []

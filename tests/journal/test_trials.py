@@ -43,4 +43,4 @@ def test_result_outlives_the_trial_but_not_the_preparation(journal, begin, trial
 
 def test_trial_with_an_obstacle_is_not_called_unfinished():
     trial = RecordedTrial(datetime(2027, 1, 1, tzinfo=UTC), None, is_left=False, obstacle="Talos enforces no policies")
-    assert (trial.summary, trial._replace(obstacle="").summary) == ("could not run", "has not come to its end")
+    assert (trial.summary, trial._replace(obstacle="").summary) == ("could not run", "has not finished")

@@ -173,7 +173,7 @@ def test_change_is_found(home, change, text, outcome):
     [
         (worker, "others read it too"),
         (deploy_with_flux, "Kustomization apps deploys it"),
-        (new_password, "it has differed from that of K3s before"),
+        (new_password, "it already differed from the one on K3s"),
         (lambda k3s: k3s.secret["metadata"].update(ownerReferences=[{"kind": "SealedSecret", "name": "key"}]), "Sealed Secrets writes it"),
         (lambda k3s: k3s.secret["metadata"].update(ownerReferences=[{"kind": "Database", "name": "key"}]), "a controller writes it"),
         (lambda k3s: k3s.secret.update(immutable=True), "K3s cannot update it"),
@@ -392,5 +392,5 @@ def test_changed_variable_is_named_without_its_value(home):
     home.move()
     home.talos.container["env"].reverse()
     home.talos.container["env"].append({"name": "KEY", "value": "new"})
-    fields = "variable KEY of container web and variable URL of container web"
+    fields = "environment variable KEY of container web and environment variable URL of container web"
     assert home.found() == {f"Deployment/shop/shop was changed on Talos (the clusters differ in {fields})": "asked"}

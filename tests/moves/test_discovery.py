@@ -62,7 +62,7 @@ def test_folder_of_a_node_is_rejected_unless_the_plan_leaves_it_behind(clusters:
     if moves:
         read_inventory(APP, clusters.context(), "same-volume")
         return
-    with pytest.raises(Blocked, match=f"speedtest uses the folder {folder}") as error:
+    with pytest.raises(Blocked, match=f"speedtest uses the directory {folder}") as error:
         read_inventory(APP, clusters.context(), "same-volume")
     assert "method: copy" in error.value.why
     assert "leave-behind" not in error.value.why
@@ -169,4 +169,4 @@ def test_member_in_another_namespace_is_rejected(clusters: Clusters) -> None:
     clusters.source.put(make_object("Deployment", "mosquitto", "mosquitto", spec={}))
     with pytest.raises(Blocked) as caught:
         read_inventory(replace(APP, members=("speedtest", "mosquitto")), clusters.context(), "none")
-    assert caught.value.what == ("speedtest: namespace speedtest has no workload named mosquitto, but mosquitto has")
+    assert caught.value.what == ("speedtest: namespace speedtest has no workload named mosquitto, but mosquitto has one")

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
-from docs.generators import checks_page
+from docs.generators import site
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import Change, Cluster, CountedLines, Ref
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
@@ -227,9 +227,9 @@ def test_check_has_a_summary_and_sources(id_: str) -> None:
     assert set(check.reads) <= {"source", "target", "ceph", "proxmox", "hosts", "talos", "registry"}
 
 
-def test_docs_page_matches_the_registry(repo: Path) -> None:
-    """To update the page, run `make docs`."""
-    assert (repo / "docs/reference/checks.md").read_text(encoding="utf-8") == checks_page.page()
+def test_site_lists_each_check(repo: Path) -> None:
+    text = site.for_the_site(repo / "docs/reference/checks.md")
+    assert [id_ for id_ in IDS if f"| `{id_}` |" not in text] == []
 
 
 # ---- special cases ----
@@ -241,8 +241,8 @@ def test_missing_patch_permission_is_a_warning_if_scaling_is_allowed(clusters: C
     result = check_by_id("permissions-suffice").run(clusters.context())
     assert result.verdict == "warn"
     assert result.message == (
-        "missing permissions: patch Deployment in speedtest on the target: without it, a rollback stops where the reply to a scale request was lost; "
-        "patch Deployment in speedtest on the target: without it, a start in a downtime can need a registry"
+        "missing permissions: patch Deployment in speedtest on Talos: without it, a rollback stops where the reply to a scale request was lost; "
+        "patch Deployment in speedtest on Talos: without it, a start in a downtime can need a registry"
     )
 
 
@@ -359,14 +359,14 @@ def test_counting_lines_needs_permission_to_run_a_program(clusters: Clusters) ->
     context.app = replace(APP, count={"devices": CountedLines("speedtest", "/config/database.db", "EndDevice")})
     clusters.source.denied.add(("create", "Pod/exec"))
     result = check_by_id("permissions-suffice").run(context)
-    assert (result.verdict, "create Pod/exec in speedtest on the source" in result.message) == ("block", True)
+    assert (result.verdict, "create Pod/exec in speedtest on K3s" in result.message) == ("block", True)
 
 
 def test_search_for_writers_of_a_folder_needs_permission_to_list_all_workloads(clusters: Clusters) -> None:
     clusters.inventory = replace(INVENTORY, shares=("192.0.2.7:/files",))
     clusters.target.denied.add(("list", "DaemonSet"))
     result = check_by_id("permissions-suffice").run(clusters.context())
-    assert (result.verdict, "list DaemonSet in the cluster on the target" in result.message) == ("block", True)
+    assert (result.verdict, "list DaemonSet in the cluster on Talos" in result.message) == ("block", True)
 
 
 @pytest.mark.parametrize(("installed", "verdict"), [(True, "ok"), (False, "block")])

@@ -49,7 +49,7 @@ def selecting(*names):
         (database(), selecting("Cluster/db"), "Cluster.db.example.org speedtest/db is run by an operator"),
         ([*database(), make_object("Secret", "keys", owner=("Cluster", "db"))], SPEEDTEST, "its Secret keys comes from the operator of Cluster"),
         ([make_object("Pod", "alone", spec={"containers": [{"name": "c"}]})], selecting("Pod/alone"), "Pod speedtest/alone belongs to no Deployment"),
-        ([make_object("PersistentVolumeClaim", "old", spec={})], selecting("PersistentVolumeClaim/old"), "claim speedtest/old would not move"),
+        ([make_object("PersistentVolumeClaim", "old", spec={})], selecting("PersistentVolumeClaim/old"), "PVC speedtest/old would not move"),
     ],
 )
 def test_only_its_own_app_is_refused(clusters, objects, app, message):

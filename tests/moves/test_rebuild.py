@@ -92,7 +92,7 @@ def test_copied_secret_is_saved_unless_its_owner_can_make_it(rebuild, owner, sav
 def test_release_that_the_plan_has_changed_later_comes_before_what_needs_it(rebuild, tmp_path):
     found = rebuild(INSTALL, APPLY, f"{INSTALL} --set alerts.replicas=0", values={"greeting": CANARY, "alerts": {"replicas": 0}})
     assert [call.split()[0] for call in run_block(found, "The platform", tmp_path)] == ["upgrade", "--context"]
-    assert (found.needs.values, "take the 0 replicas out of the saved values of edge" in found.files["README.md"]) == (["edge/edge"], True)
+    assert (found.needs.values, "remove the replica count of 0 from the saved values of edge" in found.files["README.md"]) == (["edge/edge"], True)
 
 
 def test_saving_from_a_cluster_that_fails_keeps_the_private_file(rebuild, tmp_path):

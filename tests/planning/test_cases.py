@@ -123,7 +123,7 @@ def test_cluster_that_needs_a_second_instance_for_each_write_is_refused_with_the
     case = Case("cloudnative-pg", tmp_path)
     synchronous = {"method": "any", "number": 1}
     case.objects.get(ObjectKey("Cluster.postgresql.cnpg.io", "shop", "db"))["spec"]["postgresql"] = {"synchronous": synchronous}
-    with pytest.raises(Blocked, match="confirms no write without a second instance") as refusal:
+    with pytest.raises(Blocked, match="does not confirm writes without a second instance") as refusal:
         case.inventory("shop")
     assert refusal.value.why.endswith("spec.postgresql.synchronous.dataDurability: preferred")
     synchronous["dataDurability"] = "preferred"
@@ -232,7 +232,7 @@ def test_custom_resource_of_an_application_belongs_to_its_app(tmp_path):
 def test_each_claim_that_does_not_move_is_named_and_left_to_the_operator(name, claims, tmp_path):
     case = Case(name, tmp_path)
     assert [f"{key.namespace}/{key.name}" for key in case.assignment.unaccounted()] == claims
-    for texts in ([*unaccounted(case.home), *warnings(case.home)], case.plan.doubts):
+    for texts in ([*unaccounted(case.home, ()), *warnings(case.home)], case.plan.doubts):
         assert [sum(claim in text for text in texts) for claim in claims] == [1] * len(claims)
     file = tmp_path / "phases" / "migration.yaml"
     file.write_text(file.read_text().replace("\n# leave-behind:", "\nleave-behind:").replace("\n#   ", "\n  "))

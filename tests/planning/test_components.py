@@ -281,7 +281,7 @@ def test_one_run_names_all_commits_and_the_first_phase_waits_for_them(tmp_path):
     shop, *objects = application("shop", *data, manifest("ReplicationDestination/shop/shop"), owner=generator)
     home = home_with([generator, manifest("ApplicationSet/argocd/without-apps"), *application("parent", shop), *objects])
     commits = [warning for warning in init._demands(home) if warning.startswith("A commit is needed")]
-    expected = ("stopped app: root, without-apps", "Application parent", "3 backups: shop/shop", "old backups: shop", "last one of K3s: shop")
+    expected = ("stopped app: root, without-apps", "Application parent", "3 backups: shop/shop", "old backups: shop", "last one from K3s: shop")
     for commit, words in zip(commits, expected, strict=True):
         assert words in commit
     ready = {item.subject for row in plan_of(home, tmp_path).phases[0].items for item in row}

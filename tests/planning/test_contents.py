@@ -47,22 +47,22 @@ def test_warnings_name_the_risks_for_the_data(home_of: HomeOf) -> None:
     backup, disk, policy = warnings(home_of("attic"))
     assert "No backup was found for the data of notes and photos" in backup
     assert "notes and photos is only on the disk of attic" in disk
-    assert "notes and photos is deleted when its volume claim is deleted" in policy
+    assert "notes and photos is deleted when its PVC is deleted" in policy
 
 
 def test_host_path_without_a_node_is_on_one_disk_too():
     objects = copy.deepcopy(home("attic").source.objects)
     for volume in objects["PersistentVolume"]:
         volume["spec"] |= {"hostPath": volume["spec"].pop("local"), "nodeAffinity": None}
-    assert "notes and photos is only on the disk of one machine" in " ".join(warnings(replace(home("attic"), source=Contents(objects))))
+    assert "notes and photos is only on the disk of one node" in " ".join(warnings(replace(home("attic"), source=Contents(objects))))
 
 
 def test_claims_that_no_workload_uses_are_named() -> None:
     attic = home("attic")
     kept = {kind: [one for one in attic.source.all(kind) if one["metadata"]["namespace"] != "notes"] for kind in ("Deployment", "ReplicaSet")}
     objects = {**attic.source.objects, **kept}
-    found = list(unaccounted(Home("attic", "UTC", Contents(objects))))
-    assert any(text.startswith("No app mounts these volume claims") and text.endswith(": notes/notes.") for text in found)
+    found = list(unaccounted(Home("attic", "UTC", Contents(objects)), ()))
+    assert any(text.startswith("No app mounts these PVCs") and text.endswith(": notes/notes.") for text in found)
 
 
 def test_changes_since_the_plan_was_written() -> None:
@@ -71,7 +71,7 @@ def test_changes_since_the_plan_was_written() -> None:
     without_blog = {kind: [one for one in objects[kind] if one["metadata"].get("namespace") != "blog"] for kind in objects}
     now = summary(Home("attic", "UTC", Contents(without_blog)))
     now["apps"]["notes"]["volumes"]["notes/notes"] = "9Gi on local-path"
-    assert list(changes(before, now)) == ["app blog is gone", "notes: volume notes/notes was 1Gi on local-path, and is 9Gi on local-path"]
+    assert list(changes(before, now)) == ["app blog is gone", "notes: volume notes/notes was 1Gi on local-path, and is now 9Gi on local-path"]
     assert next(iter(changes(now, before))) == "new app blog"
 
 

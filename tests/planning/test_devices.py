@@ -66,7 +66,7 @@ def test_edit_of_the_schematic_for_nvidia_names_its_own_nodes(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("needs", "named"), [({"runtimeClassName": "nvidia"}, "needs the runtime class nvidia"), ({"resource": NVIDIA}, "needs nvidia.com/gpu")]
+    ("needs", "named"), [({"runtimeClassName": "nvidia"}, "needs the RuntimeClass nvidia"), ({"resource": NVIDIA}, "needs nvidia.com/gpu")]
 )
 def test_machine_without_the_gpu_does_not_stand_for_the_one_that_has_it(tmp_path, needs, named):
     desk = running("desk", "attic", nodeSelector={HOSTNAME: "attic"}, **needs)

@@ -139,7 +139,7 @@ def test_first_run_gets_the_checkout_and_remembers_it(init_with_a_chart_in_git, 
     assert ("{repo}/devices" in phases, remembered) == (True, checkout)
 
 
-@pytest.mark.parametrize(("folder", "error"), [("typo", "is no folder"), ("checkout", "name another checkout")])
+@pytest.mark.parametrize(("folder", "error"), [("typo", "is not a directory"), ("checkout", "name another checkout")])
 def test_wrong_checkout_is_refused_before_anything_is_written(init_with_a_chart_in_git, tmp_path, folder, error):
     with pytest.raises(Usage, match=error):
         init_with_a_chart_in_git(str(tmp_path / folder), settings={"repo": "/other"})
@@ -164,7 +164,7 @@ def test_plan_that_is_not_complete_is_linted_next(home_of: Callable[[str], Home]
     assert InitPage(result).blocks(wide=False)[-1] == Command("migrate preflight", "lists 1 value for you to decide")
 
 
-@pytest.mark.parametrize(("before", "found"), [({"folders": []}, ["photos: new folder /srv/photos"]), ({}, [])])
+@pytest.mark.parametrize(("before", "found"), [({"folders": []}, ["photos: new directory /srv/photos"]), ({}, [])])
 def test_new_folder_of_an_app_is_a_change(before: dict[str, list[str]], found: list[str]) -> None:
     """`{}`: an earlier version did not record them."""
     app = {"hosts": [], "workloads": [], "volumes": {}, "folders": ["/srv/photos"]}
@@ -177,7 +177,7 @@ def test_later_run_says_that_talos_runs_now(home_of: Callable[[str], Home], tmp_
     home = home_of("attic")
     write(replace(home, target=None), tmp_path)
     found = init._compare(home, tmp_path, tmp_path / "state", "").changes or ()
-    assert [change.partition(".")[0] for change in found] == ["Talos runs now"]
+    assert [change.partition(".")[0] for change in found] == ["Talos is running now"]
 
 
 @pytest.mark.parametrize("name", ["../evil", "My Home", "a" * 64])

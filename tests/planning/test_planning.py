@@ -16,7 +16,7 @@ def planned(tmp_path):
 
 def test_pods_that_need_all_machines_can_only_move_at_once(planned):
     rolling = planned("first-machine-is-too-small").proof()
-    assert (rolling.verdict, "has no room for Deployment farm/" in rolling.message, "all-at-once" in str(rolling.fix)) == ("block", True, True)
+    assert (rolling.verdict, "has no capacity for Deployment farm/" in rolling.message, "all-at-once" in str(rolling.fix)) == ("block", True, True)
     assert planned("first-machine-is-too-small", all_at_once=True).proof().verdict == "ok"
 
 

@@ -88,9 +88,9 @@ def test_git_gets_no_release_whose_address_would_return_from_a_reference():
 @pytest.mark.parametrize(
     ("values", "reason"),
     [
-        ({"arguments": ["--key=hunter2", "--to=192.168.0.11:80"]}, "it names 192.168.0.11 of K3s"),
-        ({"logs": "/var/lib/rancher/hunter2"}, "it names /var/lib/rancher of K3s"),
-        ({"nodeSelector": {"kubernetes.io/hostname": "n1"}}, "it names n1 of K3s"),
+        ({"arguments": ["--key=hunter2", "--to=192.168.0.11:80"]}, "it refers to 192.168.0.11 of K3s"),
+        ({"logs": "/var/lib/rancher/hunter2"}, "it refers to /var/lib/rancher of K3s"),
+        ({"nodeSelector": {"kubernetes.io/hostname": "n1"}}, "it refers to n1 of K3s"),
         ({"defaultSettings": {"defaultDataPath": "/mnt/hunter2"}}, "all replicas on the system disk"),
         ({"sidecars": [{"image": "cloudflare/cloudflared"}]}, "it would open a second tunnel"),
     ],

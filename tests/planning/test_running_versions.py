@@ -1,5 +1,7 @@
 """Talos gets the versions that K3s runs, or the plan says why not."""
 
+import re
+
 import pytest
 import yaml
 
@@ -18,7 +20,7 @@ def cluster(*images, kubernetes="v1.34.7+k3s1", label=""):
 
 
 def changes(home):
-    return [doubt.partition(" to ")[0] for doubt in doubts.of_platform(home) if " goes " in doubt]
+    return [doubt.partition(" to ")[0] for doubt in doubts.of_platform(home) if re.search(" is (down|up)graded ", doubt)]
 
 
 @pytest.mark.parametrize(
@@ -27,7 +29,7 @@ def changes(home):
 )
 def test_new_cluster_gets_the_kubernetes_of_k3s_unless_that_is_too_old(on_k3s, on_talos, reason):
     text = migration(home_with_objects(cluster(kubernetes=on_k3s)))
-    assert (yaml.safe_load(text)["target"]["kubernetes"], reason in text, "goes back" in text) == (on_talos, True, False)
+    assert (yaml.safe_load(text)["target"]["kubernetes"], reason in text, "downgraded" in text) == (on_talos, True, False)
 
 
 @pytest.mark.parametrize(
@@ -46,11 +48,11 @@ def test_component_from_manifests_gets_the_chart_of_its_version(images, label, c
 @pytest.mark.parametrize(
     ("on_k3s", "on_talos", "change"),
     [
-        (cluster(kubernetes="v1.99.1+k3s1"), [], "Kubernetes goes back from v1.99.1"),
-        (cluster(), cluster(kubernetes="v1.33.0"), "Kubernetes goes back from v1.34.7"),
-        (cluster("cilium/cilium:v1.99.0"), [], "Cilium goes back from 1.99.0"),
-        (cluster("rancher/mirrored-metrics-server:v0.99.0"), [], "metrics-server goes back from 0.99.0"),
-        (cluster("traefik:3.10.0"), cluster("traefik:3.9.0"), "traefik goes back from 3.10.0"),
+        (cluster(kubernetes="v1.99.1+k3s1"), [], "Kubernetes is downgraded from v1.99.1"),
+        (cluster(), cluster(kubernetes="v1.33.0"), "Kubernetes is downgraded from v1.34.7"),
+        (cluster("cilium/cilium:v1.99.0"), [], "Cilium is downgraded from 1.99.0"),
+        (cluster("rancher/mirrored-metrics-server:v0.99.0"), [], "metrics-server is downgraded from 0.99.0"),
+        (cluster("traefik:3.10.0"), cluster("traefik:3.9.0"), "traefik is downgraded from 3.10.0"),
     ],
 )
 def test_older_or_other_major_version_is_a_doubt(on_k3s, on_talos, change):

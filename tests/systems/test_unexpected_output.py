@@ -87,7 +87,7 @@ QUESTIONS = {
 @pytest.mark.parametrize(("question", "output"), [(name, output) for name, (_, outputs) in QUESTIONS.items() for output in (*outputs, "Welcome\n")])
 def test_answer_is_unknown(question, output):
     ask, _ = QUESTIONS[question]
-    with pytest.raises(Unreachable, match="is not understood") as refusal:
+    with pytest.raises(Unreachable, match="could not be parsed") as refusal:
         ask(printing(output))
     assert "canary" not in refusal.value.why
 
@@ -109,7 +109,7 @@ def test_only_the_absence_of_its_own_folder_means_that_etcd_has_no_data():
 def test_reply_of_proxmox_without_data_is_unknown(monkeypatch, body):
     monkeypatch.setattr("requests.Session.send", lambda *_, **__: Mock(status_code=200, content=body))
     client = HttpClient("https://192.0.2.1:8006", "migrate@pve!home=x", Mock(), Mock(), "", patient=False)
-    with pytest.raises(Unreachable, match="is not understood"):
+    with pytest.raises(Unreachable, match="could not be parsed"):
         client.get("the configuration of VM 104", "config")
 
 

@@ -86,7 +86,7 @@ def test_plan_that_gives_the_ingress_another_address_blocks_unless_it_is_of_an_e
     assert addresses_are_kept(replace(context, plan=load(tmp_path))).verdict == "warn"
 
 
-@pytest.mark.parametrize(("port", "holder"), [(80, "Service kube-system/traefik"), (50000, "the API of Talos")])
+@pytest.mark.parametrize(("port", "holder"), [(80, "Service kube-system/traefik"), (50000, "the Talos API")])
 def test_service_that_could_take_a_port_of_the_machine_blocks_until_it_has_another_type(planned, port, holder):
     spec = {"selector": {"app": "notes"}, "ports": [{"port": port}]}
     result = addresses_are_kept(planned(*ingress_at(MACHINE), balanced("notes", "second", "", **spec)))
@@ -200,7 +200,7 @@ def test_ingress_of_cilium_blocks_until_its_values_switch_it_on(planned, tmp_pat
 def test_plain_plan_for_one_machine_names_the_other_strategy_and_the_external_ip_that_ends():
     home = home_with(*resolver(MACHINE), all_at_once=False)
     assert "migrate init --strategy all-at-once" in _demands(home)[0]
-    assert any(f"end with K3s: resolver ({MACHINE})" in text for text in files(home).values())
+    assert any(f"stop working when K3s is decommissioned: resolver ({MACHINE})" in text for text in files(home).values())
 
 
 @pytest.mark.parametrize(("guarded", "order"), [("resolver", ("sso", "resolver", "notes")), ("notes", ("resolver", "sso", "notes"))])

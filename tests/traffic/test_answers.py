@@ -264,7 +264,7 @@ def test_app_that_runs_twice_is_asked_itself_on_talos(home):
         (("*.example.org",), {}, "ok", ""),
         (("traefik.default",), {}, "not-yet", "now a certificate for traefik.default (by Home, valid until 2030-01-01)"),
         (("*.org",), {}, "not-yet", "now a certificate for *.org"),
-        ((HOST,), {"until": 2025}, "not-yet", "not valid today, ends 2025-01-01"),
+        ((HOST,), {"until": 2025}, "not-yet", "not valid today, expiry 2025-01-01"),
         ((HOST,), {"authority": trustme.CA(organization_name="Staging")}, "warn", "(by Staging,"),
     ],
 )
@@ -288,7 +288,7 @@ def test_default_certificates_of_two_controllers_may_differ(home):
 def test_demand_for_a_client_certificate_is_a_login(home):
     home.serve({"https": True})
     home.both(tls=tls(HOST, wants_client_certificate=True))
-    assert home.record().message.endswith("a demand for a client certificate")
+    assert home.record().message.endswith("a request for a client certificate")
     assert home.check("target-ingress-answers").verdict == "ok"
     home.talos.tls = tls(HOST)
     assert home.check("target-ingress-answers").verdict == "block"
@@ -388,7 +388,7 @@ def test_address_that_moves_is_asked_on_the_cluster_that_serves_the_app(home):
     home.k3s.session = SESSIONS["greets"]
     home.record()
     assert home.check("target-ingress-answers").verdict == "skip"
-    assert "on Talos: before an answer, now no address to ask" in home.check("app-answers-publicly").message
+    assert "on Talos: before an answer, now no IP address to probe" in home.check("app-answers-publicly").message
     home.clusters.target.put(home.clusters.source.objects.pop(("Service", "speedtest", "ssh")))
     assert home.check("app-answers-publicly").verdict == "ok"
 
@@ -434,7 +434,7 @@ def test_address_of_the_ingress_serves_each_app_after_it_has_moved(home, monkeyp
     ("reply", "title", "is_wrong"),
     [
         (OK, "speedtest admits clients that it kept out before its move", True),
-        (redirect("/login"), "speedtest answers otherwise than before its move", False),
+        (redirect("/login"), "speedtest answers differently than before its move", False),
     ],
 )
 def test_guard_tells_a_lost_login_from_a_changed_one(home, reply, title, is_wrong):

@@ -44,13 +44,13 @@ def run(step, context):
         ([traefik(ADDRESS)], [traefik(OF_TALOS), *TALOS_POOL], ""),
         ([traefik(ADDRESS, annotations={"metallb.io/address-pool": "lan"})], [traefik(OF_TALOS), *TALOS_POOL], ""),
         ([traefik(ADDRESS)], [traefik(OF_TALOS), *cilium({"start": OF_TALOS})], ""),
-        ([], [traefik(OF_TALOS), *TALOS_POOL], "has an address on K3s"),
-        ([traefik(ADDRESS)], TALOS_POOL, "has an address on Talos"),
-        ([traefik("192.0.2.100")], [traefik(OF_TALOS), *TALOS_POOL], "Only a single address from a pool"),
+        ([], [traefik(OF_TALOS), *TALOS_POOL], "has an IP address on K3s"),
+        ([traefik(ADDRESS)], TALOS_POOL, "has an IP address on Talos"),
+        ([traefik("192.0.2.100")], [traefik(OF_TALOS), *TALOS_POOL], "Only a single IP address from a MetalLB or Cilium pool"),
         ([traefik(ADDRESS), balanced("git", "ssh", ADDRESS)], [traefik(OF_TALOS), *TALOS_POOL], "git/ssh shares 192.0.2.53"),
         ([traefik(ADDRESS, ports=[{"port": 80, "protocol": "UDP"}])], [traefik(OF_TALOS), *TALOS_POOL], "lacks the port 80/UDP"),
-        ([traefik(ADDRESS)], [traefik(OF_TALOS)], "Talos has no pool"),
-        ([traefik(ADDRESS)], [traefik(OF_TALOS), *K3S_POOL], "the pool lan of Talos contains 192.0.2.53"),
+        ([traefik(ADDRESS)], [traefik(OF_TALOS)], "Talos has no MetalLB or Cilium address pool"),
+        ([traefik(ADDRESS)], [traefik(OF_TALOS), *K3S_POOL], "the pool lan on Talos contains 192.0.2.53"),
     ],
 )
 def test_address_that_cannot_move_is_refused_with_a_remedy(source, target, message):
@@ -70,7 +70,7 @@ def test_public_address_does_not_move_to_the_private_controller():
     assert TakeAddress().on_talos(context)["metadata"]["name"] == "outside"
     context.plan = replace(context.plan, target=replace(context.plan.target, names=PlatformNames(ingress_service="kube-system/private")))
     refusal = check_by_id("ingress-address-can-move").run(context.refresh())
-    assert "another Service than kube-system/private serves wiki.example.org" in refusal.message
+    assert "a Service other than kube-system/private serves wiki.example.org" in refusal.message
 
 
 def for_guests(address, **spec):

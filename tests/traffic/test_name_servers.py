@@ -42,7 +42,9 @@ def context(replies):
 
 
 @pytest.mark.parametrize("address", [K3S, TALOS])
-@pytest.mark.parametrize(("reply", "words"), [(SILENT, "answers no DNS query"), (DnsReply("REFUSED"), "no longer gives an address for example.com")])
+@pytest.mark.parametrize(
+    ("reply", "words"), [(SILENT, "answers no DNS query"), (DnsReply("REFUSED"), "no longer returns an IP address for example.com")]
+)
 def test_move_waits_for_each_address_and_a_rollback_ends(context, replies, address, reply, words):
     assert dns_server_answers(context).verdict == "ok"
     replies[address] = reply

@@ -42,7 +42,7 @@ def places_without_talos(output, *, of_proxies):
 
 @pytest.mark.parametrize(("before", "now"), [(200, 400), (302, 403)])
 def test_new_refusal_names_both_pod_networks(clusters, before, now):
-    assert "in 10.42.0.0/16, the Pod network of K3s: add 10.244.0.0/16" in explain_refusal(before, now, with_networks(clusters, TALOS[0]))
+    assert "in 10.42.0.0/16, the Pod CIDR of K3s: add 10.244.0.0/16" in explain_refusal(before, now, with_networks(clusters, TALOS[0]))
 
 
 @pytest.mark.parametrize(("before", "now", "of_talos"), [(200, 500, TALOS[0]), (401, 403, TALOS[0]), (200, 400, K3S[0]), (200, 400, "")])

@@ -37,7 +37,7 @@ def check(home, id_, tasks=(), **settings):
 def test_record_to_change_is_named_after_a_move_and_after_a_rollback(home, rolling_back, here, there):
     home.dns[HOST] = (there,)
     result = check(home, "names-lead-to-the-app", rolling_back=rolling_back)
-    assert (result.verdict, result.message.endswith(f"change in DNS: {HOST} from {there} to {here}")) == ("warn", True)
+    assert (result.verdict, result.message.endswith(f"change these DNS records: {HOST} from {there} to {here}")) == ("warn", True)
     home.dns[HOST] = (here,)
     assert check(home, "names-lead-to-the-app", rolling_back=rolling_back).verdict == "ok"
 
@@ -53,7 +53,7 @@ def test_k3s_does_not_end_while_a_name_leads_to_it(home, addresses):
     home.dns[HOST] = addresses
     result = check(home, "no-name-ends-with-k3s")
     assert result.verdict == "block"
-    assert result.fix.startswith(f"change in DNS {HOST} from {addresses[0]} to {TALOS}\n")
+    assert result.fix.startswith(f"change the DNS record of {HOST} from {addresses[0]} to {TALOS}\n")
     assert f"{HOST} from {addresses[0]} to {TALOS}" in check(home, "names-lead-to-talos").message
 
 
@@ -69,7 +69,7 @@ def test_host_that_is_an_address_has_no_record_and_is_confirmed(home):
     home.serve({}, {"name": NODE_OF_K3S})
     home.dns |= {HOST: (TALOS,), NODE_OF_K3S: (NODE_OF_K3S,)}
     result = check(home, "no-name-ends-with-k3s")
-    assert (result.verdict, f"addresses of K3s: {NODE_OF_K3S}." in result.values[FOR_THE_QUESTION]) == ("ok", True)
+    assert (result.verdict, f"addresses: {NODE_OF_K3S}." in result.values[FOR_THE_QUESTION]) == ("ok", True)
     assert "DNS" not in check(home, "names-lead-to-talos").message
 
 
@@ -87,8 +87,9 @@ def test_operator_confirms_each_name_that_leads_to_neither_cluster(home):
     result = check(home, "no-name-ends-with-k3s")
     assert result.verdict == "ok"
     assert result.values[FOR_THE_QUESTION] == (
-        f"These names point to neither cluster: {HOST} ({TUNNEL}), lan.example.org (no address). Their tunnel or proxy has to send users to Talos. "
-        "These routes have no host name: speedtest/speedtest. Their clients have to use an address of Talos."
+        f"These names point to neither cluster: {HOST} ({TUNNEL}), lan.example.org (no IP address). "
+        "Their tunnel or proxy has to send users to Talos. "
+        "These routes have no host name: speedtest/speedtest. Their clients have to use a Talos IP address."
     )
 
 
@@ -103,7 +104,7 @@ def test_machine_is_not_converted_while_a_name_leads_to_it(home, address, verdic
 
 @pytest.mark.parametrize(
     ("others", "address", "instead"),
-    [(("192.0.2.11",), TUNNEL, "a machine that stays in K3s"), (("192.0.2.11",), TALOS, "Talos"), ((), TUNNEL, "Talos")],
+    [(("192.0.2.11",), TUNNEL, "a node that stays in K3s"), (("192.0.2.11",), TALOS, "Talos"), ((), TUNNEL, "Talos")],
 )
 @pytest.mark.parametrize("is_load_balancer", [True, False])
 def test_question_names_the_ports_that_end_with_the_machine(home, others, address, instead, is_load_balancer):

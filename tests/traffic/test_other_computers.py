@@ -27,13 +27,13 @@ def home(clusters):
     [
         (ON, ON, ON, "ok", "the same answers"),
         (ON, ON, NO_ROUTE, "not-yet", "does not serve Ingress"),
-        (ON, ON, OFF, "not-yet", "admit the nodes of Talos"),
+        (ON, ON, OFF, "not-yet", "admit the Talos nodes"),
         (ON, OFF, OFF, "warn", "may be switched off"),
         (ON, OFF, NO_ENDPOINT, "not-yet", "the same endpoints"),
         (OFF, OFF, OFF, "ok", "(it had no answer)"),
         (OFF, OFF, NO_ROUTE, "not-yet", "does not serve Ingress"),
         (OFF, ON, ON, "ok", "(it had no answer)"),
-        (OFF, ON, OFF, "not-yet", "admit the nodes of Talos"),
+        (OFF, ON, OFF, "not-yet", "admit the Talos nodes"),
         (OFF, LOGIN, ON, "block", "admits a client that was kept out"),
     ],
 )

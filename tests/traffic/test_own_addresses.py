@@ -80,12 +80,12 @@ def test_only_an_address_of_a_pool_that_the_app_has_alone_moves(objects, target,
 @pytest.mark.parametrize(
     ("objects", "target", "message"),
     [
-        ([own()], K3S_POOL, "the pool lan of Talos contains 192.0.2.53"),
-        ([own()], cilium({"start": ADDRESS}), "the pool lan of Talos contains 192.0.2.53"),
-        ([own()], [*TALOS_POOL, balanced("mail", "mail", ADDRESS)], "mail/mail has 192.0.2.53 on Talos already"),
-        ([own()], TALOS_POOL[:1], "MetalLB on Talos announces no address"),
+        ([own()], K3S_POOL, "the pool lan on Talos contains 192.0.2.53"),
+        ([own()], cilium({"start": ADDRESS}), "the pool lan on Talos contains 192.0.2.53"),
+        ([own()], [*TALOS_POOL, balanced("mail", "mail", ADDRESS)], "mail/mail already has 192.0.2.53 on Talos"),
+        ([own()], TALOS_POOL[:1], "MetalLB on Talos announces no IP address"),
         ([own(annotations={"metallb.io/address-pool": "lan"})], TALOS_POOL, "asks for a pool by its name"),
-        ([own(), balanced("mail", "mail", "")], TALOS_POOL, "mail/mail waits for an address on K3s"),
+        ([own(), balanced("mail", "mail", "")], TALOS_POOL, "mail/mail waits for an IP address on K3s"),
     ],
 )
 def test_address_that_another_service_could_get_blocks_the_move(objects, target, message):

@@ -184,7 +184,7 @@ def test_app_that_an_earlier_release_has_prepared_is_named(home):
     let_speedtest_name_shop(home)
     context = context_of(home)
     context.migration.reached, context.migration.recorded = lambda subject, state: (subject, state) == ("app/shop", "prepared"), lambda _: INVENTORY
-    assert "(an earlier release has prepared it" in check_by_id("callers-still-reach-the-app").run(context).message
+    assert "(an earlier release prepared it" in check_by_id("callers-still-reach-the-app").run(context).message
 
 
 def test_way_of_an_earlier_release_to_the_app_is_found(home):

@@ -137,7 +137,7 @@ def test_new_traefik_gets_the_account_and_the_valid_certificates_without_a_key_i
     home = Home(resolver("k3s", {NAME: 60, "gone.example.org": -1}), resolver("talos", {}))
     assert home.check("traefik-certificates-are-current").fix == "migrate advance task copy-traefik-certificates"
     result = STEP.verify(home.copy(), home.context())
-    assert (result.verdict, result.message) == ("ok", "edge/traefik serves 1 certificate of K3s")
+    assert (result.verdict, result.message) == ("ok", "edge/traefik serves 1 certificate from K3s")
     assert home.keys_of_talos() == ("k3s", [f"key-k3s-{NAME}"])
     assert "key-k3s" not in str(home.commands)
     assert home.check("traefik-certificates-are-current").verdict == "ok"
@@ -186,7 +186,7 @@ def test_file_that_cannot_be_read_is_refused_without_its_content(failure, words)
 
 def test_resolver_that_talos_lacks_is_refused():
     result = Home(resolver("k3s", {NAME: 60}), {}, resolver_of_talos="other").check("traefik-certificates-can-move")
-    assert (result.verdict, result.message) == ("block", "no Traefik of Talos continues the resolver le of edge/traefik")
+    assert (result.verdict, result.message) == ("block", "no Traefik on Talos takes over the resolver le of edge/traefik")
 
 
 def test_refused_write_quotes_the_shell():

@@ -94,7 +94,7 @@ class TalosFolder:
     def files(self) -> dict[str, str]:
         """The text of each file, by its path in the repository."""
         texts = {
-            "root.yaml": _text(self.root, "It deploys this folder. It does not prune, so a deleted file deletes no app."),
+            "root.yaml": _text(self.root, "It deploys this directory. It does not prune, so a deleted file deletes no app."),
             MARKER_FILE: _text(self.marker, "It shows `migrate` that these files are live. You can delete it after `migrate finish`."),
         }
         if not self.has_root:
@@ -105,7 +105,7 @@ class TalosFolder:
         texts["kustomization.yaml"] = _text({**_KUSTOMIZE, "resources": list(texts)}, "Add new apps here.")
         files = {f"{self.location.path}/{name}": text for name, text in texts.items()}
         if self.location.is_hidden:
-            reason = "It keeps GitOps from finding the files below when it searches the folder above."
+            reason = "It keeps GitOps from finding the files below when it searches the directory above."
             files[f"{self.location.top}/kustomization.yaml"] = _text({**_KUSTOMIZE, "resources": []}, reason)
         return files
 

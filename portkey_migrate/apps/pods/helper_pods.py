@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, is_copy_pod
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW, with_demanded_resources, with_requests, without_refused_resources
 from portkey_migrate.core.cluster.workloads import STOPPED_LABEL, claims_of_pods, pod_spec
 from portkey_migrate.core.errors import Conflict, SendRefused, Unreachable
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, flatten, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, Ref, Side, flatten, value_at
 from portkey_migrate.core.ports import Clock, System
 from portkey_migrate.inspection.nodes.node_liveness import claims_of, nodes_of
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
@@ -75,7 +75,7 @@ class HelperPods:
         for pod in self.systems[own.system].list("Pod", own.namespace)[0]:
             claims = _written_claims(pod) if is_copy_pod(pod) else claims_of(pod)
             if pod["metadata"]["name"] != own.name and not is_finished(pod) and claim in claims:
-                raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on the {own.system} uses PVC {claim}")
+                raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on {CLUSTERS[own.system]} uses PVC {claim}")
 
     def start(self, ref: Ref, content: Fields, token: str) -> None:
         """Creates a Pod. Its annotation `made-by` lets it pass the policy of a fence, and its deadline the quota.

@@ -9,7 +9,7 @@ from http import HTTPStatus
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import LAST_RUN, owner_of
 from portkey_migrate.core.errors import Unreachable
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
@@ -52,7 +52,7 @@ class CarryLastRun(Step):
             return ok(f"the last run was at {change.after[LAST_RUN]}")
         if self._is_allowed(context):
             return ok("no run has to be skipped")
-        return warn(f"CronJob {self.member} may repeat its last run: `migrate` may not patch cronjobs/status on the {self.side}")
+        return warn(f"CronJob {self.member} may repeat its last run: `migrate` may not patch cronjobs/status on {CLUSTERS[self.side]}")
 
     def _last_run_elsewhere(self, context: Context) -> str:
         """If the other cluster cannot say, it may have made every run until now."""

@@ -26,7 +26,7 @@ _BY_WORDS = {
     "were unschedulable": "uncordon the Talos node",
     "has runAsNonRoot": "give the Pod a numeric `runAsUser` other than 0, or remove `runAsNonRoot`",
     "hostPath type check failed": "connect the device to the node, and give Talos the extension with its driver",
-    "ImagePull": "give Talos the mirror, login or certificate for this registry (docs/reference/machines.md#registries), or correct the image",
+    "ImagePull": "give Talos the mirror, login or certificate for this registry (docs/guides/convert-a-node.md#registries), or correct the image",
 }
 
 

@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import is_off, is_on, is_selected, pod_spec, stopped_fields, wanted_pods
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.hints import FileEdit, Fix, arguments, file_lines
-from portkey_migrate.core.model import AppInventory, Ref, matches, products, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, matches, products, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_word
@@ -182,8 +182,8 @@ def pods_are_ready(context: Context, side: str) -> CheckResult:
         ready += ready_here
     if without_node:
         fix = "let it select a node that is ready, or roll back the node that it ran on"
-        return warn(f"no ready node of the {side} runs DaemonSet {', '.join(without_node)}", fix, value=ready, cluster=side)
-    return ok(f"{ready} Pods are ready on the {side}", value=ready, cluster=side)
+        return warn(f"no ready {CLUSTERS[side]} node runs DaemonSet {', '.join(without_node)}", fix, value=ready, cluster=side)
+    return ok(f"{ready} Pods are ready on {CLUSTERS[side]}", value=ready, cluster=side)
 
 
 # ---- webhooks and aggregated APIs ----

@@ -20,7 +20,7 @@ from portkey_migrate.core.cluster.workloads import (
     workload_kind,
 )
 from portkey_migrate.core.errors import LogExcerpt
-from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Sharing, Step
 from portkey_migrate.core.text import count
@@ -160,7 +160,7 @@ class SuspendDaemonSet(Suspend):
         if not wanted and _recorded_replicas(context, change.ref):
             fix = "give a node the labels that its node selector asks for, or let it tolerate the taints"
             refusal = warn if context.rolling_back else block
-            return refusal(f"no node of the {self.side} can run DaemonSet {self.namespace}/{self.member}", fix, wanted=1, ready=0)
+            return refusal(f"no {CLUSTERS[self.side]} node can run DaemonSet {self.namespace}/{self.member}", fix, wanted=1, ready=0)
         if ready >= wanted:
             return ok(f"{ready} of {wanted} Pods ready", wanted=wanted, ready=ready)
         pods = context.pods(change.ref)

@@ -23,7 +23,7 @@ from portkey_migrate.lab import faults
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import kinds
 
-SCENARIOS_ARE_LISTED = "docs/reference/checks.md lists the scenarios"
+SCENARIOS_ARE_LISTED = "docs/reference/supported.md#scenarios-of-the-lab lists the scenarios"
 
 
 def rehearse(

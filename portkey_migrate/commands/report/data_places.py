@@ -72,5 +72,5 @@ def _warning(place: DataPlace) -> str:
     goes = "goes" if len(place.cards) == len(place.at_the_end) else "can go"
     return (
         f"The data of {place.app} {goes} from a disk of {place.machine} to the SD card of {listed(place.cards)}, which is slower and wears out. "
-        "See docs/reference/volumes.md#changing-the-machine."
+        "See docs/reference/volumes.md#move-a-volume-to-another-node."
     )

@@ -94,7 +94,7 @@ class InventoryPage(NamedTuple):
         if blocked := [app["name"] for app in apps if app["blockedBy"]]:
             yield Line(f"Blocked: {', '.join(blocked)}.", prefix="✖ ")
         if open_ := Counter(found["role"] for found in objects if found["assignment"] == "unassigned" and "role" in found):
-            what = ", ".join(count(open_[role], role) for role in _ROLES if open_[role])
+            what = ", ".join(count(open_[role], "PVC" if role == "claim" else role) for role in _ROLES if open_[role])
             yield Line(f"Unassigned: {what}. To decommission K3s, first name each in an app's `select` or in `leave-behind`.", prefix="! ")
         if undecided := self.content["undecided"]:
             yield Command("migrate preflight", f"lists {count(len(undecided), 'value')} for you to decide")

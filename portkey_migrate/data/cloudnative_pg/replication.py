@@ -1,4 +1,4 @@
-"""Moves the data of a cluster of CloudNativePG to the other side, in either direction (docs/reference/databases.md#cloudnativepg)."""
+"""Moves the data of a cluster of CloudNativePG to the other side, in either direction (docs/reference/special-apps.md#cloudnativepg)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import RELAY_LABEL, relay_name
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.items import Check, Item, Undo, step_of, undo
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, Ref, Side
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, ok
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
@@ -274,7 +274,7 @@ def only_the_sender_takes_writes(context: Context) -> CheckResult:
     (sender, receiver), results = _sides(context), []
     for cluster in inventory_of(context).replicated:
         if context.pods(cluster.ref(receiver)):
-            return block(f"{cluster.ref(receiver)} is running, so it may have newer data than the {sender}")
+            return block(f"{cluster.ref(receiver)} is running, so it may have newer data than {CLUSTERS[sender]}")
         results.append(postgres.takes_writes(context, cluster.ref(sender)))
     return first_problem(results, ok("the app has no CloudNativePG cluster"))
 

@@ -8,7 +8,7 @@ from portkey_migrate.apps.pods.helper_pods import PAUSE, HelperPods, failure_of_
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class, own_name
 from portkey_migrate.core.errors import Conflict, SendRefused
-from portkey_migrate.core.model import Change, Fields, Ref, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Ref, value_at
 from portkey_migrate.core.sizes import MIB
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
@@ -42,7 +42,7 @@ class RoomTrial:
         finally:
             self.remove("ended")
         if free < size + _LOG:
-            lack = f"a new volume on the {self._cluster.system} has {free / MIB:,.0f} MiB free, and {self._cluster.name} needs"
+            lack = f"a new volume on {CLUSTERS[self._cluster.system]} has {free / MIB:,.0f} MiB free, and {self._cluster.name} needs"
             remedy = "Free some disk space on its storage, or raise `spec.storage.size` there. No data was deleted"
             raise SendRefused(0, "NoRoom", f"{lack} {(size + _LOG) / MIB:,.0f} MiB. {remedy}")
 
@@ -63,7 +63,7 @@ class RoomTrial:
             blocks, block_size = map(int, (value_at(state, "terminated.message") or "").split())
             return blocks * block_size
         why = failure_of_pod(pod).text or f"has not run: {why_it_waits(self._system, self._pod)}"
-        raise SendRefused(0, "NoRoom", f"the Pod that tests a new volume on the {self._pod.system} {why.rstrip('.')}. No data was deleted")
+        raise SendRefused(0, "NoRoom", f"the Pod that tests a new volume on {CLUSTERS[self._pod.system]} {why.rstrip('.')}. No data was deleted")
 
     def remove(self, name: str) -> None:
         """The claim ends with its Pod. A class with the policy Retain would keep the volume."""

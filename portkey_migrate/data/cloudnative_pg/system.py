@@ -24,7 +24,7 @@ from portkey_migrate.apps.pods.helper_pods import HelperPods, part
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, REPLICA_LABEL, is_owned
 from portkey_migrate.core.errors import Conflict, SendRefused, Unreachable
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, matches, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, matches, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, RunCommand, System
 from portkey_migrate.core.text import visible
@@ -212,14 +212,14 @@ class PostgresClusters(HelperPods, System):
         result = self._run([*self._kubectl(pod.system), "exec", *place, "--", *words], timeout)
         if result.code:
             why = visible(next(iter(result.stderr.splitlines()), "no message"))[:200]
-            raise Unreachable(f"PostgreSQL in {pod.name} on the {pod.system} does not answer", why=why)
+            raise Unreachable(f"PostgreSQL in {pod.name} on {CLUSTERS[pod.system]} does not answer", why=why)
         return result.stdout
 
 
 def _promotion(cluster: Object, *, admits_clients: bool) -> Fields:
     """With its own settings and no data, the operator would create an empty database, and the app would start on it."""
     if postgres.lacks_data(cluster):
-        kept = "Its earlier PVs are Released: see docs/reference/databases.md#cloudnativepg"
+        kept = "Its earlier PVs are Released: see docs/reference/special-apps.md#cloudnativepg"
         raise SendRefused(0, "NoData", f"the first copy of {cluster['metadata']['name']} was not completed. {kept}")
     return postgres.as_primary(cluster, admits_clients=admits_clients) if postgres.is_replica(cluster) else {}
 

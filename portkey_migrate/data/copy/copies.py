@@ -29,7 +29,7 @@ from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIEL
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, System
 from portkey_migrate.core.text import shell_line
@@ -419,7 +419,7 @@ class Copies(HelperPods):
         named = sent["keep_in"]
         unusable = dict(sent["unusable"])
         if named and self._is_gone(replace(store.ref, name=named)):
-            unusable[named] = f"namespace {copy.namespace} on K3s has no claim {named}, which `keep-replaced-in` names"
+            unusable[named] = f"namespace {copy.namespace} on K3s has no PVC {named}, which `keep-replaced-in` names"
         is_wanted = wanted_claim(sent["store"], named, name) == name and name not in unusable
         if is_wanted:
             self._wait_briefly(lambda: not store.kube.read(store.ref).deleting)  # it ends with the writer before this one
@@ -475,7 +475,7 @@ class Copies(HelperPods):
         """The address of its node; "" while it has none."""
         pod = self._read(copy.writer).object
         if failure := failure_of_pod(pod).text:
-            raise SendRefused(0, "Failed", f"its Pod on the {copy.writer.system} {failure}")
+            raise SendRefused(0, "Failed", f"its Pod on {CLUSTERS[copy.writer.system]} {failure}")
         return str(value_at(pod, "status.hostIP") or "")
 
 
@@ -505,6 +505,6 @@ def _last_start(pod: Mapping[str, Any]) -> str:
 def _loss(side: str, pod: Observation) -> str:
     """Why a Pod cannot go on. "": it can."""
     if pod.object is None or pod.deleting:
-        return f"its Pod on the {side} was deleted"
+        return f"its Pod on {CLUSTERS[side]} was deleted"
     reason = failure_of_pod(pod.object).text or ("has ended" if is_finished(pod.object) else "")
-    return f"its Pod on the {side} {reason}" if reason else ""
+    return f"its Pod on {CLUSTERS[side]} {reason}" if reason else ""

@@ -42,12 +42,12 @@ class ClaimFailures:
         claim = claim_at(pod, STORED_IN) or claim_at(pod, KEPT_IN)
         if not claim:
             return ""
-        self.unusable[claim] = f"with claim {claim}, {writer}"
+        self.unusable[claim] = f"with PVC {claim}, {writer}"
         self.needs_new_writer = True
         return self.unusable[claim]
 
     def give_up_full_store(self, store: str, error: str) -> str:
-        self.why_full = f"claim {store} is full: {error.rstrip('.')}"
+        self.why_full = f"PVC {store} is full: {error.rstrip('.')}"
         self.needs_new_writer = True
         return self.why_full
 

@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, kept_files, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, kept_files, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
@@ -296,7 +296,7 @@ class CopyVolume(_OfPass):
     def _status(self, change: Change, context: Context) -> Mapping[str, Any]:
         seen = context.get(change.ref)
         status = value_at(seen.object, "status") if change.compare(seen) == "after" else copies_of(context).status_before_sender(self._pass)
-        return status or {"lost": f"its Pod on the {self.sender} was deleted"}
+        return status or {"lost": f"its Pod on {CLUSTERS[self.sender]} was deleted"}
 
     def _after_error(self, status: Mapping[str, Any], change: Change, context: Context) -> CheckResult:
         reason = status["line"].get("reason", "")
@@ -312,7 +312,7 @@ class CopyVolume(_OfPass):
     def _while_pending(self, status: Mapping[str, Any], context: Context) -> CheckResult | None:
         """None when all Pods of the pass that exist have started."""
         if self.sender in status["pending"] and self.is_missing(context):
-            return block(f"PVC {self.namespace}/{self.claim} was deleted on the {self.sender}")
+            return block(f"PVC {self.namespace}/{self.claim} was deleted on {CLUSTERS[self.sender]}")
         pods = [pod for side in status["pending"] if (pod := pending_pod(context, self._pass.pod(side))) is not None]
         for pod in pods:
             if why := ClaimFailures.of(self._pass, context).give_up_claim(pod, context):
@@ -440,7 +440,7 @@ class CopyVolume(_OfPass):
         if reason != "no-connection":
             return warning or "the pass is starting"
         if context.seconds_since(f"began:{self.name}") < _USUAL_START:
-            return f"its Pod on the {self._pass.receiver} is starting"
+            return f"its Pod on {CLUSTERS[self._pass.receiver]} is starting"
         return f"{self._pass.service}: {warning}"
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
@@ -512,9 +512,8 @@ class EndCopy(_OfPass):
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A Pod that receives files can still write until it is gone."""
         if on := copies_of(context).sides_with_pods(Pass.of(change.ref), change.ref.kind):
-            return not_yet(
-                f"its Pod on the {' and the '.join(on)} has not ended", Ref(on[0], "Pod", self._pass.pod(on[0]).namespace, ""), "Pods to end"
-            )
+            what = f"its Pod on {' and '.join(CLUSTERS[side] for side in on)} has not ended"
+            return not_yet(what, Ref(on[0], "Pod", self._pass.pod(on[0]).namespace, ""), "Pods to terminate")
         return ok("its Pods have ended")
 
 

@@ -67,14 +67,14 @@ class Store:
         if seen.object is None:
             return ""
         if seen.deleting:
-            return f"claim {self.ref.name} is being deleted"
+            return f"PVC {self.ref.name} is being deleted"
         if not value_at(seen.object, MADE_BY_FIELD):
-            return f"claim {self.ref.name} exists, and `migrate` has not created it"
+            return f"PVC {self.ref.name} exists, and `migrate` has not created it"
         volume = value_at(seen.object, "spec.volumeName")
         own = _folder_of(self.kube.read(Ref(self.claim.system, "PersistentVolume", "", volume)).object) if volume else ""
         for folder in self.folders_of_app:
             if own.startswith(folder) and own != folder:
-                return f"the volume of claim {self.ref.name} lies in {folder}, which the app mounts"
+                return f"the volume of PVC {self.ref.name} lies in {folder}, which the app mounts"
         return ""
 
     def obstacle(self) -> str:
@@ -114,7 +114,7 @@ class Store:
         for name in (value_at(claim, "spec.storageClassName"), *(name for name, found in classes.items() if is_default_class(found))):
             if name in classes and name not in waiting and creates_new_volumes(classes[name]):
                 return str(name)
-        raise SendRefused(0, NO_STORE, f"neither the StorageClass of claim {self.claim.name} nor a default one is certain to create a new volume")
+        raise SendRefused(0, NO_STORE, f"neither the StorageClass of PVC {self.claim.name} nor a default one is certain to create a new volume")
 
 
 def folders_of_app(context: Context, side: str) -> list[str]:

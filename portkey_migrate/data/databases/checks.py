@@ -12,7 +12,7 @@ from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Database
+from portkey_migrate.core.model import CLUSTERS, Database
 from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -151,7 +151,7 @@ def _compare_rows(context: Context, side: str) -> CheckResult:
     values: dict[str, Any] = {"value": sum(now.values()), "threshold": sum(before.values()), "cluster": side}
     differences = [f"{table}: {now.get(table, 'none')} of {before[table]}" for table in lost or fewer]
     if lost:
-        return block(f"the data on the {side} is not complete: {listed(differences, _SHOWN)}", **values)
+        return block(f"the data on {CLUSTERS[side]} is not complete: {listed(differences, _SHOWN)}", **values)
     if fewer:
         return warn(f"these have fewer rows than they had on K3s: {listed(differences, _SHOWN)}", **values)
     tables = [table for table in before if table not in named]

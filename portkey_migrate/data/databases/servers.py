@@ -18,7 +18,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.programs import Program, running_programs
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, is_primary_pod
 from portkey_migrate.core.errors import Blocked, Conflict, SendRefused, Unreachable
-from portkey_migrate.core.model import App, Change, Database, Observation, Ref, value_at
+from portkey_migrate.core.model import CLUSTERS, App, Change, Database, Observation, Ref, value_at
 from portkey_migrate.core.ports import RunAttended, System
 from portkey_migrate.core.syncing import sync_file
 from portkey_migrate.core.text import visible
@@ -55,7 +55,7 @@ def pod_of(context: Context, side: str, member: str) -> dict[str, str]:
     ready = [pod for pod in context.pods(workload.ref(side)) if is_ready(pod)]
     pods = sorted(pod["metadata"]["name"] for pod in [*filter(is_primary_pod, ready)] or ready)
     if not pods:
-        raise Blocked(f"no Pod of {member} is ready on the {side}", check="source-is-serving")
+        raise Blocked(f"no Pod of {member} is ready on {CLUSTERS[side]}", check="source-is-serving")
     return {"side": side, "namespace": workload.namespace, "pod": pods[0]}
 
 

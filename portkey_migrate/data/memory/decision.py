@@ -19,7 +19,7 @@ from portkey_migrate.data.pod_files.containers import Container, is_within
 from portkey_migrate.inspection.assignment.pods import apps_of_pod
 from portkey_migrate.systems.kube.clients import KUBECTL
 
-_MANUAL = "docs/reference/pod-files.md#redis-and-valkey"
+_MANUAL = "docs/reference/special-apps.md#redis-and-valkey"
 
 
 def decision_about(context: Context, server: Server) -> str:

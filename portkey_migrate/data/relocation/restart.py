@@ -105,7 +105,7 @@ class EndUsers(OfRelocation):
             return ok("no Pod is ending" if self.only_waits else "all Pods have ended")
         is_new = any("deletionTimestamp" not in pod["metadata"] for pod in pods)
         what = f"{count(len(pods), 'Pod has', 'Pods have')} not ended"
-        result = not_yet(what, Ref(change.ref.system, "Pod", self.namespace, ""), "Pods to end", **{SEND_AGAIN: is_new})
+        result = not_yet(what, Ref(change.ref.system, "Pod", self.namespace, ""), "Pods to terminate", **{SEND_AGAIN: is_new})
         return with_known_end(result, pods, context, waits=context.rolling_back)
 
 

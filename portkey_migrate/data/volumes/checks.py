@@ -15,7 +15,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, 
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import AppInventory, Ref, Volume, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
 from portkey_migrate.core.model.ways import REBIND
@@ -55,7 +55,7 @@ def volume_is_retained(context: Context) -> CheckResult:
     values = {"value": found or "Retain", "threshold": "Retain", "cluster": "both"}
     for side, name, policy in not_retained:
         patch = Fix(to_copy=KUBECTL.line(context, side, "", "patch", f"pv/{name}", "-p", _RETAIN))
-        return block(f"the reclaim policy of PersistentVolume {name} on the {side} is {policy or 'not known: it does not exist'}", patch, **values)
+        return block(f"the reclaim policy of PV {name} on {CLUSTERS[side]} is {policy or 'not known: it does not exist'}", patch, **values)
     return ok("the reclaim policy is Retain on both clusters", **values)
 
 
@@ -290,7 +290,7 @@ def _foreign_pods(context: Context, reused: Sequence[Volume]) -> Iterator[str]:
         for pod in context.list(side, "Pod", namespace) if bound_again or copied else ():
             name, mounted = pod["metadata"]["name"], claims_of(pod) & (bound_again if saves_files(pod, inventory) else bound_again | copied)
             if name not in own and mounted and not is_finished(pod):
-                yield f"Pod {name} on the {side} mounts {', '.join(sorted(mounted))}"
+                yield f"Pod {name} on {CLUSTERS[side]} mounts {', '.join(sorted(mounted))}"
 
 
 def saves_files(pod: Mapping[str, Any], inventory: AppInventory) -> bool:
@@ -306,4 +306,4 @@ def _other_volumes(context: Context) -> Iterator[str]:
             about = value_at(volume, "spec.csi.volumeAttributes") or {}
             stands_for = images.get((str(about.get("pool")), str(about.get("imageName"))))
             if stands_for is not None and volume["metadata"]["name"] != stands_for:
-                yield f"PersistentVolume {volume['metadata']['name']} on the {side} uses the same image"
+                yield f"PersistentVolume {volume['metadata']['name']} on {CLUSTERS[side]} uses the same image"

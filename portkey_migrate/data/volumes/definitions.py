@@ -118,7 +118,7 @@ def _dangers(volume: Volume, context: Context, advised: set[str]) -> Iterator[Ch
     if copy.deleting or (value_at(copy.object, "spec.volumeName") != holder and context.exists(Ref("target", "PersistentVolume", "", holder))):
         yield block(
             f"PVC {name} was deleted on Talos, and its data is in PV {holder}",
-            'see "A claim was deleted on Talos" in docs/reference/volumes.md',
+            'see "A PVC was deleted on Talos" in docs/reference/volumes.md',
         )
     if copy.object is None or (original := context.get(Ref("source", CLAIM, *place)).object) is None:
         return

@@ -68,7 +68,7 @@ class LookForLinks(Step):
                 return refusal
         if failure := failure_of_pod(pod).text:
             return block(f"the Pod that looks into {volume.folder} {failure}")
-        return not_yet(why_it_waits(context.systems["source"], change.ref), Ref("source", "Pod", self.namespace, ""), "Pods to end")
+        return not_yet(why_it_waits(context.systems["source"], change.ref), Ref("source", "Pod", self.namespace, ""), "Pods to terminate")
 
     def _volume(self, context: Context) -> Volume:
         return next(volume for volume in inventory_of(context).folders if (volume.namespace, volume.claim) == (self.namespace, self.claim))

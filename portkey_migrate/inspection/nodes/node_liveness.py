@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_node_ready, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import AppInventory, Ref, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.systems.kube import kube_of
@@ -90,12 +90,12 @@ def nodes_responded(context: Context, side: str) -> CheckResult:
     record_nodes(context, side, pods)
     if pods:
         watch = Ref(side, "Pod", pods[0]["metadata"].get("namespace", ""), "")
-        return not_yet("Pods have not ended", watch=watch, waits_for="Pods to end", cluster=side)
+        return not_yet("Pods have not ended", watch=watch, waits_for="Pods to terminate", cluster=side)
     before, now = context.observations[f"reports:{side}"], reports(context, side)
     # After a crash the node can be unknown. Then every node of the cluster has to respond.
     nodes = context.observations.get(f"nodes:{side}") or recorded_nodes(context, side) or _nodes_of_stop(context, side, now) or sorted(now)
     if not nodes:
-        return unknown(f"the {side} has no nodes", cluster=side)
+        return unknown(f"{CLUSTERS[side]} has no nodes", cluster=side)
     off = [node for node in nodes if _is_converted(context, side, node)]
     silent = [node for node in nodes if node not in off and (node not in now or now[node] == before.get(node))]
     silent = [node for node in silent if not _serves_a_log(context, side, node)]

@@ -1,4 +1,4 @@
-"""Which labels and annotations a copy gets: all but those in the table `LEFT_OUT` (docs/reference/ownership.md)."""
+"""Which labels and annotations a copy gets: all but those in the table `LEFT_OUT` (docs/reference/workloads.md#who-manages-a-copy)."""
 
 from __future__ import annotations
 

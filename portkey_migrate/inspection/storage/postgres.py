@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, is_owned, is_primary_pod
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Fields, Ref, escape_key, matches, value_at
+from portkey_migrate.core.model import CLUSTERS, Fields, Ref, escape_key, matches, value_at
 from portkey_migrate.core.model.changes import annotation_path, split_path
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
@@ -161,7 +161,7 @@ def follows(context: Context, replica: Ref) -> CheckResult:
     lag = max(sent["position"] - received["position"], 0)
     if not received["streams"] or lag > _SMALL_LAG:
         return _later(f"{replica.name} is {lag / 1e6:.0f} MB behind{'' if received['streams'] else ', and not connected'}", "the replica")
-    return ok(f"{replica.name} on the {replica.system} follows, {lag} bytes behind", lag=lag)
+    return ok(f"{replica.name} on {CLUSTERS[replica.system]} follows, {lag} bytes behind", lag=lag)
 
 
 def is_complete(context: Context, replica: Ref) -> CheckResult:
@@ -212,7 +212,7 @@ def _primary_pod(context: Context, cluster: Ref) -> Ref:
     named = value_at(context.get(cluster).object, "status.currentPrimary")
     primary = next((pod for pod in pods if (ObjectMeta(pod).name == named if named else is_primary_pod(pod))), None)
     if primary is None:
-        raise Unreachable(f"{cluster.name} has no primary Pod on the {cluster.system}")
+        raise Unreachable(f"{cluster.name} has no primary Pod on {CLUSTERS[cluster.system]}")
     return Ref(cluster.system, "Pod", cluster.namespace, ObjectMeta(primary).name)
 
 

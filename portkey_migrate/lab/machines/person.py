@@ -39,8 +39,8 @@ class ScriptedAnswers:
 # The person who switches machines on and off, inserts a USB stick, sets up GitOps and Ceph, and changes DNS, when `migrate` asks for it.
 
 _OFF = re.compile(r"Switch (\S+) off")
-_FROM_ISO = re.compile(r"Start (\S+) from the Talos ISO")
-_FROM_DISK = re.compile(r"start it from its K3s disk")
+_FROM_ISO = re.compile(r"(?:Boot|Start) (\S+) from the Talos ISO")  # journals of earlier releases say "Start"
+_FROM_DISK = re.compile(r"(?:boot|start) it from its K3s disk")
 _SCREEN = re.compile(r"look at the screen of (\S+)\.")
 _BOOT_ORDER = re.compile(r"put the disk with Talos first in the boot order of (\S+),")
 _FLUX = re.compile(r"Does Flux on Talos have your GitRepository")

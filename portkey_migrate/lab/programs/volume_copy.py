@@ -193,7 +193,7 @@ class VolumeCopy(Program):
     def _begin_pass(self, world: Simulation, now: float, receiver: VolumeCopy) -> float | Exit:
         self.content = volumes.content(world, self.data)
         if not self.content and volumes.content(world, receiver.data) and not self.request.get("allow_empty"):
-            return self._failed(now, "The source is empty, but this volume holds files and folders. Nothing was deleted", "source-is-empty")
+            return self._failed(now, "The source is empty, but this volume holds files and directories. Nothing was deleted", "source-is-empty")
         if receiver._lacks_kept_files(world) and not self.request.get("discard"):
             return self._failed(now, _KEPT_IS_MISSING, "kept-is-missing")
         self.receiver, self.asked_at, self.patient_until = receiver, now, now + self.request.get("patience", 300.0)

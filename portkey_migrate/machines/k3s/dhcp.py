@@ -24,7 +24,7 @@ from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, read_listeners
 
 _PORT = 67
-_REMEDY = "let your router serve DHCP meanwhile, with the same reservations, and turn it off here (docs/reference/machines.md#your-dhcp-server)"
+_REMEDY = "let your router serve DHCP meanwhile, with the same reservations, and turn it off here (docs/guides/convert-a-node.md#your-dhcp-server)"
 
 
 def stopped_servers(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:

@@ -27,7 +27,7 @@ _GB = 10**9
 _TOLERANCE = 0.88
 #: For a board that starts from the network, and so has no disk to compare with.
 _USUAL_CARD = 32 * _GB
-_PAGE = "docs/reference/machines.md#boards"
+_PAGE = "docs/guides/convert-a-node.md#raspberry-pi-and-other-boards"
 LOOK_FOR_ANOTHER_MAC = "Under Talos, this board can have a different MAC address. If your DHCP server shows a new one, reserve the IP address for it"
 
 

@@ -138,7 +138,7 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
     values = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
     if invalid:
         why = "; ".join(f"{name}: {reason}" for name, reason in invalid.items())
-        fix = "correct the node or its patches in phases/migration.yaml (docs/reference/machines.md#versions-of-talos)"
+        fix = "correct the node or its patches in phases/migration.yaml (docs/guides/convert-a-node.md#which-talos-version-you-get)"
         return block(f"Talos refuses the machine configuration of {why}", fix, **values)
     return ok(f"valid for {', '.join(results)}", **values)
 

@@ -67,7 +67,7 @@ def _patch_for(lost: Sequence[Flag]) -> Iterator[Fix]:
     for document in flags.outline(lost):
         yield FileEdit("put those that you need, with their values from K3s, into a file of `target.machines.patches` in phases/migration.yaml:")
         yield from patch_lines(document)
-    yield Fix("A flag that names a file needs that file too: docs/reference/machines.md#flags-of-k3s")
+    yield Fix("A flag that names a file needs that file too: docs/guides/convert-a-node.md#k3s-flags")
 
 
 def _lost_taints(context: Context, machines: Sequence[Node], on_k3s: _Nodes) -> Iterator[CheckResult]:

@@ -15,7 +15,7 @@ from portkey_migrate.core.cluster.workloads import OPERATED, OWNERS, TEMPLATES
 from portkey_migrate.core.errors import NoTarget
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.migration import PlannedCall
-from portkey_migrate.core.model import AppInventory, Entry, Node, Ref
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Entry, Node, Ref
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.model.trials import SKIP
@@ -59,7 +59,7 @@ class Permission(NamedTuple):
 
     def __str__(self) -> str:
         resource = f"{self.kind}/{self.subresource}" if self.subresource else self.kind
-        return f"{self.verb} {resource} in {self.namespace or 'the cluster'} on the {self.side}"
+        return f"{self.verb} {resource} in {self.namespace or 'the cluster'} on {CLUSTERS[self.side]}"
 
 
 _REFRESHED = ("Secret", "Deployment", "NetworkPolicy")

@@ -1,4 +1,4 @@
-"""The turn of a subject in the plan: which items come before it, and what they can settle (docs/reference/order.md#each-machine-at-its-turn)."""
+"""The turn of a subject in the plan: which items come before it, and what they can settle (docs/reference/plan.md#what-preflight-checks-in-advance)."""
 
 from __future__ import annotations
 

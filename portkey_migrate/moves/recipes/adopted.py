@@ -108,7 +108,7 @@ def talos_serves_the_app(context: Context) -> CheckResult:
     relayed = {host.name for host in inventory.hosts if host.source_address}
     if lost := [name for name in look_up(context, [inventory]) if name.leads_to("source") and name.name not in relayed]:
         what = f"these DNS names point to K3s, which has no route to the app: {listed([name.name for name in lost])}"
-        return block(what, [f"change in DNS {name.change_to('target')}" for name in lost], **values)
+        return block(what, [f"change the DNS record of {name.change_to('target')}" for name in lost], **values)
     values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in good.items()}
     return ok(listed([f"{entry.place.label}: {describe(good[entry.place.key])}" for entry in recorded]) if recorded else ready.message, **values)
 

@@ -111,7 +111,7 @@ class DiscardKeptFiles(Step):
         if failure := "was deleted" if pod is None else failure_of_pod(pod).text or late:
             what = f"{self.folder} stays in PVC {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
             return warn(what, **{LEFTOVER: self.folder})
-        return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to end", **{RETRY_AFTER: 5.0})
+        return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to terminate", **{RETRY_AFTER: 5.0})
 
 
 class DropRestorePoint(Step):

@@ -77,9 +77,8 @@ def prove_k3s_disk(subjects: Subjects, subject: Subject, say: EventHandler, comm
 
 
 def _ask_to_start(subjects: Subjects, subject: Subject, command: str) -> None:
-    question = (
-        f"Talos may have erased K3s on {subject.name}. Switch {subject.name} off, remove the stick, and start it from its K3s disk. Does it run?"
-    )
+    name = subject.name
+    question = f"Talos may have erased K3s on {name}. Switch {name} off, remove the stick, and boot it from its K3s disk. Is it running?"
     answer = subjects.ports.operator.answer(question)
     if answer is None:
         raise Refused(f"there is no terminal to ask on: {question}", hint=Hint(command, "on a terminal, or when it runs"))

@@ -66,7 +66,7 @@ keeps_claims() { # NAMESPACE WORKLOAD
   policy=$(talos -n "$1" get "$2" --ignore-not-found -o \
     'jsonpath={.spec.persistentVolumeClaimRetentionPolicy}{..volumeClaimTemplates}{..volumeClaimTemplate}')
   case $policy in *'"Delete"'*'"spec"'*)
-    fail "$2 on Talos would delete its claims." \
+    fail "$2 on Talos would delete its PVCs." \
       "Set its persistentVolumeClaimRetentionPolicy to Retain."
   esac
 }
@@ -75,7 +75,7 @@ has_volume() { # NAMESPACE CLAIM VOLUME
   found=$(k3s -n "$1" get "pvc/$2" -o \
     'jsonpath={.metadata.deletionTimestamp}{.status.phase} {.spec.volumeName}')
   [ "$found" = "Bound $3" ] ||
-    fail "Claim $1/$2 on K3s is not bound to $3, or is being deleted."
+    fail "PVC $1/$2 on K3s is not bound to $3, or is being deleted."
 }
 
 is_retained() { # NAMESPACE CLAIM VOLUME
@@ -123,7 +123,7 @@ copy_back() { # NAMESPACE CLAIM POD MARK
   rm -f "$1.$2.$4.copied"
   mark=$(in_pod talos "[ ! -f /volume/$FILLED ] || head -n 1 /volume/$FILLED")
   [ "$mark" = "$4" ] || [ "${COPY_ANYWAY:-}" = "$1/$2" ] ||
-    fail "Claim $1/$2 on Talos lacks the mark of the move." \
+    fail "PVC $1/$2 on Talos lacks the mark of the move." \
       "It may be a new volume. Look at /volume in Pod $pod there." \
       "If it has the right files: export COPY_ANYWAY=$1/$2"
   fetch "$2.tar" talos "$PACK --exclude='./.portkey-migrate-*' ."
@@ -142,12 +142,12 @@ copy_back() { # NAMESPACE CLAIM POD MARK
   k3s -n "$1" delete pod "$pod"
   rm "$2.tar"
   touch "$1.$2.$4.copied"
-  echo "Claim $1/$2 is copied back. Its earlier files are in $old."
+  echo "PVC $1/$2 is copied back. Its earlier files are in $old."
 }
 
 is_copied() { # NAMESPACE CLAIM POD MARK
   [ -e "$1.$2.$4.copied" ] ||
-    fail "Claim $1/$2 was not copied back from this folder." \
+    fail "PVC $1/$2 was not copied back from this directory." \
       "To start on the files that K3s has now: touch $1.$2.$4.copied"
 }
 

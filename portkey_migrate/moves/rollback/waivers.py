@@ -127,7 +127,7 @@ class RollbackNeeds:
             raise Refused(
                 f"{self.subject.id} cannot be copied back: PVC {', '.join(missing)} was deleted on Talos",
                 why="K3s still has its files from before the move. "
-                'To keep the newer ones, see "A claim was deleted on Talos" in docs/reference/volumes.md',
+                'To keep the newer ones, see "A PVC was deleted on Talos" in docs/reference/volumes.md',
                 hint=f"{self._command} {WITHOUT_COPY}",
             )
 
@@ -233,7 +233,7 @@ class RollbackNeeds:
         if emptied := sorted({step.cluster for step in steps if lacks_data(self.context.get(step.on("source")).object)}):
             raise Refused(
                 f"cluster {', '.join(emptied)} on K3s was emptied for the copy back, and has no data to start on",
-                why="Let its first copy finish, or give it its released volume again: see docs/reference/databases.md#cloudnativepg",
+                why="Let its first copy finish, or give it its released volume again: see docs/reference/special-apps.md#cloudnativepg",
                 hint=self._command,
             )
 

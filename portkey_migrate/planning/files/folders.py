@@ -49,7 +49,7 @@ def volume_lines(home: Home, app: FoundApp) -> list[str]:
     choices = _choices(home, app)
     if not choices:
         return [entry("volumes", stated)] if stated else []
-    meaning = "copy: into a new PVC. disk: Talos mounts its disk again (docs/reference/volumes.md#data-disks)"
+    meaning = "copy: into a new PVC. disk: Talos mounts its disk again (docs/reference/volumes.md#move-a-data-disk)"
     meaning += "" if home.all_at_once else ", and you must combine all apps on that disk into one with `select`"
     lines = [entry(name, way) for name, way in stated.items() if name not in choices]
     lines += [entry(name, {"way": one_of(choice.ways)}, choice.reason) for name, choice in choices.items()]
@@ -132,7 +132,7 @@ def refusals(home: Home) -> Iterator[str]:
             folders = read_node_folders(app, workloads, None, home.ways, copies=True) if found.folders else ()
         except Blocked as error:
             reason = error.result.message if error.result else error.what
-            yield f"{app.name} is refused with the way `copy`: {reason}. See docs/reference/volumes.md#data-disks."
+            yield f"{app.name} is refused with the way `copy`: {reason}. See docs/reference/volumes.md#move-a-data-disk."
         else:
             if folders and any(key.kind in ("Kustomization", "HelmRelease") for key in home.assignment.apps[app.name].deployed_by):
                 yield f"{app.name} is refused until Git mounts {folders[0].folder} through a PVC: Flux would restore the hostPath on Talos."

@@ -80,7 +80,7 @@ def doubts(home: Home) -> Iterator[str]:
         for node in nodes:
             found += flags.of_kubelet(node)
         if found:
-            yield f"K3s runs with {options.described(found)}. Set those that you need on Talos: docs/reference/machines.md#flags-of-k3s."
+            yield f"K3s runs with {options.described(found)}. Set those that you need on Talos: docs/guides/convert-a-node.md#k3s-flags."
     unwritten = ((links.unwritable(one.facts.hardware, one.address), one.name) for one in home.converted if not one.is_on_vpn)
     for what, names in grouped((links.named(found), name) for found, name in unwritten if found).items():
         yield f"No patch was written for {what} of {listed(names)}. `migrate preflight` prints what to do."

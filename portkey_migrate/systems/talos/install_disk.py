@@ -73,9 +73,7 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
     found = _named_on_old_system(hardware, node, own)
     if kept := next((disk for disk in found if disk.is_kept), None):
         raise Blocked(f"Talos would erase {kept} of {node.name}, which an app keeps as its data disk", fix=_advice(hardware.disks, node))
-    use_link = (
-        f"in {node.config}, name the disk only by its link in {_BY_ID} (docs/reference/machines.md#your-own-configuration-or-a-cluster-that-exists)"
-    )
+    use_link = f"in {node.config}, name the disk only by its link in {_BY_ID} (docs/guides/convert-a-node.md#use-your-own-machine-configuration)"
     if len(found) > 1:
         raise Blocked(f"the diskSelector of {node.name} could match {_listed(found)}", why=use_link)
     for disk in found:

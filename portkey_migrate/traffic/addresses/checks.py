@@ -208,7 +208,7 @@ def has_released(context: Context, side: str, address: str, own: Collection[str]
     if holders := list(dict.fromkeys([*pools.holders_of(context, side, address), *asking])):
         waiting = not_yet(f"{listed(holders)} still has {address} on {cluster}", waits_for=f"{cluster} to release the IP address", cluster=side)
         return waiting.changed(fix=f"on {cluster}, give {listed(holders)} another IP address or another type, then repeat the command")
-    if context.seconds_since(f"{address} free on the {side}") < _WITHDRAWAL:
+    if context.seconds_since(f"{address} free on {CLUSTERS[side]}") < _WITHDRAWAL:
         return not_yet(f"{cluster} has just released {address}", waits_for=f"the nodes of {cluster} to stop announcing it", cluster=side)
     return ok(f"{cluster} has released {address}", cluster=side)
 

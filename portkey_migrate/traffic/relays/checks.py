@@ -132,4 +132,4 @@ def _what_it_needs(context: Context, workload: Ref) -> str:
     if workload.kind == "Deployment":
         return ". It needs its image (`relay-image` in phases/migration.yaml) and the DNS of its cluster"
     far_side = OTHER_SIDE[workload.system]
-    return f". It has to reach TCP port {' or '.join(map(str, node_ports_of(context, far_side)))} of the nodes of the {far_side}"
+    return f". It has to reach TCP port {' or '.join(map(str, node_ports_of(context, far_side)))} of the {CLUSTERS[far_side]} nodes"

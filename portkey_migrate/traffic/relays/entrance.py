@@ -9,7 +9,7 @@ from typing import ClassVar
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTHORITY, DETOUR, ENTRANCE, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model import CLUSTERS, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
 from portkey_migrate.inspection.network.plugins import may_have_cilium
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
@@ -130,7 +130,7 @@ def node_ports_of(context: Context, side: Side) -> list[int]:
     """That of the entrance, and that of its detour, which earlier releases have not created."""
     ports = {service["metadata"]["name"]: service["spec"].get("ports") for service in context.list(side, "Service", ENTRANCE)}
     if ENTRANCE not in ports:
-        raise Blocked(f"Service {ENTRANCE}/{ENTRANCE} was deleted on the {side}")
+        raise Blocked(f"Service {ENTRANCE}/{ENTRANCE} was deleted on {CLUSTERS[side]}")
     return [int(port["nodePort"]) for name in (ENTRANCE, MakeDetour.object_name) for port in ports.get(name) or ()]
 
 

@@ -25,7 +25,7 @@ from portkey_migrate.core.cluster.names import (
 )
 from portkey_migrate.core.cluster.own_pods import Resources
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Fields, NodeInventory, Ref, escape_key, value_at
+from portkey_migrate.core.model import CLUSTERS, Fields, NodeInventory, Ref, escape_key, value_at
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, Relay
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
@@ -179,7 +179,7 @@ def entrance_addresses(context: Context, side: str) -> list[str]:
         found.append(str(machine.address if isinstance(machine, NodeInventory) else (node.new or {}).get("ip") or "").partition("/")[0])
     addresses = [address for address in sorted({*found} - {""}) if ip_address(address).version == 4]  # noqa: PLR2004 (of IPv4)
     if not addresses:
-        raise Blocked(f"no node of the {side} has an IPv4 address, which relays need")
+        raise Blocked(f"no {CLUSTERS[side]} node has an IPv4 address, which relays need")
     return addresses
 
 

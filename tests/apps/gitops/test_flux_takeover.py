@@ -187,7 +187,7 @@ def test_success_counts_once_flux_has_also_written_its_inventory(observed, verdi
     [
         ("talos-root", str(NOTES), {}, "migrate git"),
         ("talos-root", str(NOTES), {"suspend": True}, "migrate git"),
-        ("flux-system", str(NOTES), {}, "take that out of Talos' folder"),
+        ("flux-system", str(NOTES), {}, "take that out of the Talos directory"),
         ("everything", "Deployment/notes/notes", {}, "flux --context home -n flux-system suspend kustomization everything"),
     ],
 )

@@ -115,7 +115,7 @@ def test_checkout_of_another_repository_does_not_count(checkout):
 def test_owner_is_told_what_keeps_the_values_out(tmp_path):
     original = argocd.application("wiki", helm={"valuesObject": VALUES})
     assert "the setting `repo` names no checkout" in argocd.folder_of(original).advice[0]
-    assert "Git says of" in argocd.folder_of(original, checkout=Checkout(str(tmp_path / "gone"), RealRun())).advice[0]
+    assert "Git reports for" in argocd.folder_of(original, checkout=Checkout(str(tmp_path / "gone"), RealRun())).advice[0]
 
 
 def test_annotations_of_the_owner_stay_but_no_wave_holds_the_root_up(checkout):

@@ -103,7 +103,7 @@ def test_object_of_somebody_else_is_not_overwritten(clusters: Clusters) -> None:
     clusters.source.put(make_object("ConfigMap", "settings", data={"a": "1"}))
     step = CopyObject("ConfigMap", "speedtest", "settings")
     assert step.desired(Observation(make_object("ConfigMap", "settings", data={"a": "1"})), clusters.context()) == {}
-    with pytest.raises(Blocked, match="with other values"):
+    with pytest.raises(Blocked, match="with different values"):
         step.desired(Observation(make_object("ConfigMap", "settings", data={"a": "2"})), clusters.context())
 
 

@@ -131,7 +131,7 @@ def test_playbook_without_a_matching_machine_has_failed(console: Console) -> Non
     console.machine.output = "skipping: no hosts matched"
     failed = console.advance()
     assert isinstance(failed, NeedsOperator)
-    assert "matched no machine" in failed.what
+    assert "matched no host" in failed.what
     console.machine.installed, console.machine.output = False, "metal2                     : ok=3    changed=1    unreachable=0"
     assert done(console.advance())
 

@@ -85,7 +85,7 @@ def test_custom_dns_replaces_what_an_earlier_run_has_added_to_the_corefile(conso
 
 def test_workload_is_not_copied_as_a_setting_and_the_corrected_task_runs(console, source):
     console.task = Task("more", "copy-settings", copies=("Secret/mail/own-tls", "Deployment/wiki/wiki"))
-    assert "is no setting" in console.advance().what
+    assert "is not a setting" in console.advance().what
     console.task = Task("more", "copy-settings", copies=("Secret/mail/own-tls",))
     assert console.advance().state == "done"
 
@@ -95,7 +95,7 @@ def test_secret_with_another_value_is_not_overwritten(console: Console, source: 
     console.clusters["target"].put("Secret", "global-secrets", "passwords", data={"db": "hmac:other"})
     refused = console.advance()
     assert isinstance(refused, Refused)
-    assert "has another value on the target" in refused.what
+    assert "has a different value on Talos" in refused.what
     assert console.clusters["target"].get("Secret", "global-secrets", "passwords")["data"] == {"db": "hmac:other"}
 
 

@@ -104,7 +104,7 @@ def test_no_alarm_for_what_needs_nobody(settings, tmp_path):
 def test_owner_hears_of_it_before_the_downtime(tmp_path):
     result = starts_need_no_person(context_in(home_with(), tmp_path))
     assert (result.verdict, result.values[FOR_THE_EVENING]) == ("warn", True)
-    assert "`vault operator unseal`. A rollback needs you too, also an automatic one." in result.values[FOR_THE_QUESTION]
+    assert "`vault operator unseal`. A rollback needs you too, even an automatic one." in result.values[FOR_THE_QUESTION]
 
 
 def test_plan_without_the_key_gets_the_lines_and_can_decline_them(tmp_path):

@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 import pytest
 
-from docs.generators import checks_page, state_machines_page, supported_page
+from docs.generators import checks_page, site, supported_page
 from docs.generators.reference_page import commands_below, page
 from portkey_migrate.commands.cli import verbs
 from portkey_migrate.commands.cli.root import root
@@ -26,9 +26,10 @@ def test_page_of_supported_kinds_methods_and_products_is_current() -> None:
     assert supported_page.page() == (DOCS / "reference/supported.md").read_text(encoding="utf-8")
 
 
-def test_page_of_state_machines_is_current() -> None:
-    """To update the page, run `make docs`."""
-    assert state_machines_page.page() == (DOCS / "reference/state-machines.md").read_text(encoding="utf-8")
+def test_site_has_the_state_machines_with_their_rules() -> None:
+    text = site.for_the_site(DOCS / "reference/state-machines.md")
+    assert "planned --> " in text
+    assert "| `nobody-needs-it` |" in text
 
 
 @pytest.mark.parametrize("verb", verbs.VERBS)

@@ -154,7 +154,7 @@ def test_channel_without_an_address_is_a_warning(tmp_path: Path, repo: Path) -> 
     examined.plan = replace(examined.plan, notify={"family": ("downtime",), "operator": ("problem",)})
     examined.connections.settings = Settings(str(tmp_path / "portkey.yaml"), {"notify": {"operator": "env:CHANNEL"}})
     result = examined._notifications()
-    assert (result.verdict, result.message) == ("warn", "the settings have no address for family")
+    assert (result.verdict, result.message) == ("warn", "the settings have no URL for family")
     assert result.fix.endswith('notify: {family: "env:NAME"}')
 
 
@@ -169,7 +169,7 @@ def test_helm_needs_the_version_of_the_plans_options(helm: str, verdict: str) ->
         ("Sat, 10 Jan 2026 08:00:04 GMT", "ok", "the same"),
         ("Sat, 10 Jan 2026 08:01:00 GMT", "block", "60 s behind"),
         ("Sat, 10 Jan 2026 07:59:00 GMT", "block", "60 s ahead"),
-        ("", "unknown", "did not say"),
+        ("", "unknown", "did not report"),
     ],
 )
 def test_clock_is_compared_with_the_server(date: str, verdict: str, message: str) -> None:
@@ -217,7 +217,7 @@ def test_warning_is_no_problem() -> None:
         ("--set-json", "v3.9.4", "needs 3.10"),
         ("--skip-schema-validation", "v3.15.0", "needs 3.16"),
         ("oci://charts.example/a", "v3.7.0", "needs 3.8"),
-        ("--wait", "Client: v2.17.0", "does not tell its version: Client: v2.17.0"),
+        ("--wait", "Client: v2.17.0", "does not report its version: Client: v2.17.0"),
     ],
 )
 def test_helm_that_cannot_run_the_plan_blocks(tmp_path, repo, word, output, message):

@@ -50,7 +50,7 @@ def test_command_ends_when_no_app_is_down(tmp_path, down, events, result):
 def test_output_goes_to_a_file_after_the_terminal_was_closed(tmp_path):
     assert run(tmp_path, "down SIGHUP SIGHUP up state") == (0, "down")
     logged = (tmp_path / "runs" / "without-terminal.log").read_text().split("\n")
-    assert logged == ["", "SIGHUP: going on until the users of app/notes are served.", "up", "state", "stop", ""]
+    assert logged == ["", "SIGHUP: continuing until the users of app/notes are served.", "up", "state", "stop", ""]
 
 
 _WITHOUT_SIGNAL = """

@@ -230,7 +230,7 @@ def test_older_folder_is_refused_after_another_has_ended_the_migration(home, ann
     with home.operator("ben", copy_of=anna).command(rolls_back=True) as leases:
         leases.hold(home.connected())
         leases.journal.set_state("app/a", "planned", direction="back")
-    with anna.command(rolls_back=True) as leases, pytest.raises(OlderJournal, match="was ended from another folder"):
+    with anna.command(rolls_back=True) as leases, pytest.raises(OlderJournal, match="was ended from another directory"):
         leases.hold(home.connected(*sides))
     assert home.holders() == [None, None]
     (anna.state / "leases").unlink()

@@ -20,7 +20,7 @@ from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import Subject
 
 NOW = datetime(2026, 1, 8, 12, tzinfo=UTC)
-DOWN = Finding("app/grocy:down", messages.problem("app/grocy", "grocy does not work since its move", ""), is_wrong=True)
+DOWN = Finding("app/grocy:down", messages.problem("app/grocy", "grocy does not work after its move", ""), is_wrong=True)
 
 
 @pytest.fixture

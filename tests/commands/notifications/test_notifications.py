@@ -103,7 +103,7 @@ def test_missing_extra_is_named_once(plan: Plan, monkeypatch: pytest.MonkeyPatch
 
 def test_address_in_the_settings_is_refused_and_not_shown(plan: Plan) -> None:
     told = notifications_for(plan, {"notify": {"operator": "ntfy://tk_secret@ntfy.example/topic"}})
-    assert told.problems == ["Notifications are not sent: settings.yaml: notify.operator is not a reference to an address"]
+    assert told.problems == ["Notifications are not sent: settings.yaml: notify.operator is not a reference to a URL"]
 
 
 def test_plan_without_addresses_starts_no_process(plan: Plan) -> None:

@@ -33,12 +33,12 @@ def test_screen_has_the_losses_and_the_warnings():
     assert formats.render(ENDING, "table", Terminal()).splitlines() == [
         "With `migrate finish` you give up:",
         "- the rollback of notes, attic",
-        "- the K3s disk of attic, with all that is on it",
+        "- the K3s disk of attic, with everything on it",
         "- 1 snapshot that `migrate` took of VMs in Proxmox",
-        "- the policy Retain of 1 volume: without it, deleting a claim deletes its data",
+        "- the Retain policy of 1 PV: without it, deleting a PVC deletes its data",
         "",
         "It removes the helpers of `migrate`. Your apps keep their data on Talos.",
-        "All that is removed, and all that stays: migrate finish --dry-run -o wide",
+        "To list what is removed and what stays: migrate finish --dry-run -o wide",
         "Warning: No backup was found.",
     ]
 

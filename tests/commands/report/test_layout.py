@@ -54,7 +54,7 @@ def test_no_word_is_cut_or_broken_at_any_width(row, width):
 
 
 def test_fix_that_quotes_yaml_in_a_sentence_is_folded():
-    fix = f"name the node, as `node-names: {{OLD: NEW}}`. {'More words. ' * 9}"
+    fix = f"name the Talos node, as `node-names: {{OLD: NEW}}`. {'More words. ' * 9}"
     assert max(map(len, layout.text(fixes.blocks(*read_fixes(fix), "fix "), Terminal(80)).splitlines())) <= 80
 
 

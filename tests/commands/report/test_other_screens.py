@@ -94,7 +94,7 @@ def test_preflight_prints_one_remedy_with_the_lines_of_all_apps():
 
 
 def test_preflight_shows_one_warning_for_one_cause():
-    alike = [_record("claims-fit", "warn", f"Flux will not update claim data{number}") for number in range(9)]
+    alike = [_record("claims-fit", "warn", f"Flux will not update PVC data{number}") for number in range(9)]
     other = _record("claims-fit", "warn", "the app is switched off")
     page = Preflight("every app", [*alike, replace(other, result=other.result.caused_by("switched-off"))])
     table, wide = (" ".join(formats.render(page, output, Terminal(80)).split()) for output in ("table", "wide"))
@@ -264,7 +264,7 @@ def test_rehearsal_of_the_own_home_says_what_it_simplifies() -> None:
     text = formats.render(
         Rehearsal({**REHEARSAL, "simplified": ["notes is simulated without cache."], "not_simulated": left_out}), "table", Terminal()
     )
-    assert "in a simulation of your home, seed 7" in text
+    assert "in a simulation of your cluster, seed 7" in text
     assert "  notes is simulated without cache." in text
     assert "Not simulated: app db (it has 0 replicas)" in text
     assert "Not simulated: task a, task b (Talos is simulated as installed)" in text
@@ -298,4 +298,4 @@ def test_only_apps_have_recorded_rollback_steps(subject: str, *, named: bool) ->
 
 def test_app_that_may_wait_does_not_look_like_a_mistyped_line() -> None:
     page = Preflight("every app", [], acceptances=[Acceptance("node/attic", "waiting", "notes", is_prefix=True)])
-    assert "`accept-waiting` applies when this machine is drained" in formats.render(page, "table", Terminal())
+    assert "`accept-waiting` applies when this node is drained" in formats.render(page, "table", Terminal())

@@ -20,14 +20,14 @@ def test_moved_app_has_its_cluster_its_soak_in_local_time_and_its_way_back():
 
 
 def test_several_apps_share_the_latest_soak():
-    blog = StateLine("app/blog", "protected", END + timedelta(hours=1), "Talos", "is possible until K3s ends")
+    blog = StateLine("app/blog", "protected", END + timedelta(hours=1), "Talos", "is possible until K3s is decommissioned")
     assert [*in_sentences([blog, WIKI], UTC)][1] == "Their soaks end on Mon 12 Jan at 14:31 UTC."
 
 
 def test_committed_apps_each_get_the_promise_of_their_own_method():
-    promises = {"app/blog": "is possible until K3s ends", "app/wiki": WIKI.rollback}
+    promises = {"app/blog": "is possible until K3s is decommissioned", "app/wiki": WIKI.rollback}
     assert [*in_sentences([StateLine(app, "committed", None, "Talos", promise) for app, promise in promises.items()], UTC)][1:3] == [
-        "A rollback of blog is possible until K3s ends.",
+        "A rollback of blog is possible until K3s is decommissioned.",
         "A rollback of wiki keeps all writes until K3s ends.",
     ]
 
@@ -42,7 +42,7 @@ def test_app_that_nobody_serves_is_not_said_to_run():
 
 def test_only_the_last_state_of_a_subject_is_told():
     lines = [StateLine("node/barn", "installed"), StateLine("task/bootstrap", "done"), StateLine("node/barn", "joined")]
-    assert [*in_sentences(lines, UTC)] == ["The task bootstrap is done.", "barn is now a node of Talos (state: joined)."]
+    assert [*in_sentences(lines, UTC)] == ["The task bootstrap is done.", "barn is now a Talos node (state: joined)."]
 
 
 def test_scripts_get_the_subject_and_its_state():

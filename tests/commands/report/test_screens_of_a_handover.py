@@ -71,7 +71,7 @@ def test_error_during_an_outage_names_the_silent_node_and_the_runbook(snapshots:
     error = NeedsOperator(
         "app/vaultwarden has stopped in prepared -> quiesced: node-is-responsive",
         why="node-is-responsive: metal0 has not answered since the last Pod was gone",
-        hint=(Hint("migrate advance app vaultwarden", "looks again"), "migrate rollback app vaultwarden"),
+        hint=(Hint("migrate advance app vaultwarden", "checks again"), "migrate rollback app vaultwarden"),
         move=failure_context(snapshots["handover-silent-node"](), now),
     )
     check_golden(f"parked-in-the-outage-{width or 'piped'}.txt", failures.screen(error, Terminal(width), tz=UTC))
@@ -104,8 +104,8 @@ def test_lines_of_a_fix_are_not_folded() -> None:
     ("fix", "shown"),
     [
         (
-            "check whether the data on the target is still needed, then delete the claim on the target",
-            ["fix     check whether the data on the target is still needed, then delete", "the claim on the target"],
+            "check whether the data on the target is still needed, then delete the PVC on Talos",
+            ["fix     check whether the data on the target is still needed, then delete", "the PVC on Talos"],
         ),
         (
             f"commit to its values: replicationSource: {{{'x' * 80} y}}",
@@ -252,12 +252,12 @@ def test_facts_contain_their_evidence(snapshots: Any, now: datetime) -> None:
     report = status_page.build(snapshots["handover-in-the-soak"](), state_folder="state/", now=now, tz=UTC)
     facts = {fact["about"]: fact["said"] for fact in json.loads(formats.render(report, "json", Terminal()))["apps"][0]["known"]}
     assert facts["data"].startswith("only metal2 has the RBD image open, /alive answers 200, contents not checked; last check 13:51:17")
-    assert facts["users"].startswith("served by Talos, also through the ingress of K3s (192.168.0.231)")
+    assert facts["users"].startswith("served by Talos, also through the K3s ingress (192.168.0.231)")
     assert (facts["kept"].split(";")[0], "restic snapshot 9b11c0de" in facts["backup"]) == (
         "RBD snapshot ceph-block/csi-vol-2f1c7d90@pm-8f2c-8-t0",
         True,
     )
-    assert "until you upgrade the app or end K3s" in facts["rollback"]
+    assert "until you upgrade the app or decommission K3s" in facts["rollback"]
 
 
 def test_writer_is_shown_as_far_as_it_was_checked(snapshots: Any, now: datetime) -> None:
@@ -336,9 +336,9 @@ def test_rollback_ends_with_the_last_machine_of_k3s(snapshots: Any, now: datetim
         return _facts(replace(snapshot, subjects=[*snapshot.subjects, *nodes]), now)
 
     facts, ended = facts_with(metal0="installed", metal1="k3s")
-    assert ("possible until you upgrade the app or end K3s" in facts["rollback"], ended) == (True, None)
+    assert ("possible until you upgrade the app or decommission K3s" in facts["rollback"], ended) == (True, None)
     facts, ended = facts_with(metal0="installed", metal1="installed")
-    why = "K3s has ended with metal1"
+    why = "K3s was decommissioned with metal1"
     assert facts["rollback"] == f"No rollback is possible since 14:02:07: {why}; first `migrate rollback node metal1`"
     assert (facts["back"], ended) == ("after metal1 is rolled back", {"at": "2026-11-24T14:02:07.000Z", "why": why})
 
@@ -348,7 +348,7 @@ def test_app_without_data_needs_the_last_machine_of_k3s_too(snapshots, now):
     snapshot = snapshots["handover-in-the-soak"]()
     node = Subject("node", "metal0", "installed", 1, "convert", since=now)
     facts, ended = _facts(replace(snapshot, subjects=[*snapshot.subjects, node], past={}), now)
-    assert (facts["back"], ended["why"]) == ("after metal0 is rolled back", "K3s has ended with metal0")
+    assert (facts["back"], ended["why"]) == ("after metal0 is rolled back", "K3s was decommissioned with metal0")
 
 
 def test_rollback_of_a_machine_is_not_advised_after_its_k3s_disk_was_erased(snapshots, now):
@@ -356,9 +356,9 @@ def test_rollback_of_a_machine_is_not_advised_after_its_k3s_disk_was_erased(snap
     node = Subject("node", "metal0", "installed", 1, "convert", since=now)
     snapshot = replace(snapshot, subjects=[*snapshot.subjects, node], erased={node.id})
     facts, _ = _facts(snapshot, now)
-    assert facts["rollback"] == "No rollback is possible since 14:02:07: K3s has ended with metal0, and its disks are destroyed"
+    assert facts["rollback"] == "No rollback is possible since 14:02:07: K3s was decommissioned with metal0, and its disks are destroyed"
     page = team_page.build(snapshot, None, now=now, state_folder="state/", tz=UTC)
-    assert page.rollback == ("No app can be rolled back, because the disks of K3s are destroyed.",)
+    assert page.rollback == ("No app can be rolled back, because the K3s disks are destroyed.",)
 
 
 def test_app_can_return_after_one_of_two_machines_was_erased(snapshots, now):

@@ -34,7 +34,7 @@ __all__ = ["flux"]  # it defines steps
 APP = "app/vaultwarden"
 NOW = datetime(2026, 11, 24, 14, 2, 7, tzinfo=UTC)
 CUTOVER = ("quiesced", "transferred", "started", "routed", "protected")
-DNS = "users connect through K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
+DNS = "users connect through K3s. Before you decommission K3s, change these DNS records: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
 RESULTS = {
     "names-lead-to-the-app": {"verdict": "warn", "why": DNS},
     "count-connections": {"why": "142 connections waited up to 29s; none was turned away"},
@@ -172,7 +172,7 @@ def test_result_counts_the_subjects_that_have_reached_the_same_state():
     reached = [("task/a", "done"), ("node/n", "installed"), ("task/b", "done"), ("node/n", "joined")]
     lines = [*(StateLine(*pair) for pair in reached), "Next: migrate advance"]
     shown = formats.render(OutcomePage("advance", "", "", 0, lines, is_short=True), "table", Terminal(80))
-    assert shown.splitlines() == ["2 tasks are done: a and b.", "n is now a node of Talos (state: joined).", "Next: migrate advance"]
+    assert shown.splitlines() == ["2 tasks are done: a and b.", "n is now a Talos node (state: joined).", "Next: migrate advance"]
 
 
 @pytest.mark.parametrize(

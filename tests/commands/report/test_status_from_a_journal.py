@@ -136,8 +136,8 @@ def test_status_says_how_to_roll_back_after_k3s_has_ended(folder_in_memory: Path
             journal.set_state(subject, state)
         return " ".join(status_page.build(load(folder_in_memory / "state"), state_folder="state/", now=datetime(2026, 11, 25, tzinfo=UTC)).sentences)
 
-    assert "K3s has ended" not in sentences("node/metal1", "joined")
-    assert "K3s has ended" not in sentences("node/metal0", "drained")
+    assert "K3s is decommissioned" not in sentences("node/metal1", "joined")
+    assert "K3s is decommissioned" not in sentences("node/metal0", "drained")
     assert "first start K3s again: `migrate rollback node metal" in sentences("node/metal0", "joined")
     assert "nothing can be rolled back to K3s" in sentences("task/free", "done")
     snapshot = load(folder_in_memory / "state")

@@ -64,7 +64,7 @@ def test_users_see_what_is_down_until_when_and_what_comes_next(page_of: Callable
 
 def test_no_end_is_promised_after_the_limit(page_of: Callable[..., TeamPage]) -> None:
     down = page_of("outage", later=timedelta(minutes=3)).users.down[0]
-    assert (down.until, down.why_unknown) == (None, "It takes longer than the planned 3m.")
+    assert (down.until, down.why_unknown) == (None, "It is taking longer than the planned 3m.")
 
 
 def test_no_end_is_promised_if_no_command_is_running(snapshots: Any, now: datetime) -> None:
@@ -105,7 +105,7 @@ def test_drained_machine_can_interrupt_apps(snapshots: Any, now: datetime, leave
     snapshot = snapshots["in-the-middle"]()
     move = replace(snapshot.open[0].transition, subject="node/metal2", leaves=leaves, direction=direction, method=method)
     page = team_page.build(replace(snapshot, moves=[move]), None, now=now, state_folder="state/", tz=UTC)
-    assert ("A machine is being replaced, so apps can be unavailable for a moment." in page.users.sentences) == is_told
+    assert ("A node is being replaced, so apps may be unavailable for a moment." in page.users.sentences) == is_told
 
 
 def test_next_app_waits_for_the_soak_and_for_its_window(page_of: Callable[..., TeamPage]) -> None:
@@ -118,15 +118,15 @@ def test_next_app_waits_for_the_soak_and_for_its_window(page_of: Callable[..., T
 
 
 def test_rollback_is_possible_until_the_last_machine_leaves_k3s(page_of: Callable[..., TeamPage], journals: Journals, plan: Plan) -> None:
-    limit = "Apps can be rolled back until metal0, the last node of K3s, is converted in phase 4-critical-apps-and-metal0. No date is set."
+    limit = "Apps can be rolled back until metal0, the last K3s node, is converted in phase 4-critical-apps-and-metal0. No date is set."
     assert page_of("soak").rollback == (limit,)
     finished = page_of("finished")
-    assert finished.rollback == ("No app can be rolled back, because the disks of K3s are destroyed.",)
+    assert finished.rollback == ("No app can be rolled back, because the K3s disks are destroyed.",)
     assert {app.back for app in finished.apps} == {"not possible"}
     snapshot = load(journals.state("finished"), page=None, past=True, moves=True)
     snapshot = replace(snapshot, subjects=[subject for subject in snapshot.subjects if subject.id != "task/free-k3s-disks"])
     with_disks = team_page.build(snapshot, plan, now=status_page.newest(snapshot), state_folder="state/", tz=DUBAI)
-    assert with_disks.rollback == ("No app can be rolled back now, because metal0 was the last node of K3s. Roll back metal0 first.",)
+    assert with_disks.rollback == ("No app can be rolled back now, because metal0 was the last K3s node. Roll back metal0 first.",)
     assert {app.back for app in with_disks.apps} == {"after metal0 is rolled back"}
     assert (finished.users.headline, finished.users.next) == ("All apps have moved, and none is down", ())
 
@@ -160,7 +160,7 @@ def test_accepted_warnings_are_shown_with_their_reason(page_of: Callable[..., Te
 def test_journal_is_shown_although_the_plan_cannot_be_read(page_of: Callable[..., TeamPage]) -> None:
     page = page_of("outage", plan=None, plan_error="The plan cannot be read.")
     assert (page.users.headline, page.users.down[0].notice, page.open_warnings) == ("vaultwarden is not available", "", None)
-    assert "It is unknown until when apps can be rolled back" in page.rollback[0]
+    assert "It is not known how long apps can be rolled back" in page.rollback[0]
     text = formats.render(TeamReport(page), "markdown", Terminal())
     assert "The plan does not say" not in text
     assert "Unknown, because the plan cannot be read." in text
@@ -187,7 +187,7 @@ def test_texts_for_users_come_first_in_every_format(page_of: Callable[..., TeamP
 
 
 def test_plan_that_converts_no_machine_says_when_rollbacks_end(page_of, plan):
-    assert "until K3s ends" in page_of("soak", plan=replace(plan, nodes={}, phases=())).rollback[0]
+    assert "until K3s is decommissioned" in page_of("soak", plan=replace(plan, nodes={}, phases=())).rollback[0]
 
 
 def test_report_names_each_app_once_and_the_time_zone(page_of, plan):

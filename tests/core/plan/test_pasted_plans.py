@@ -41,7 +41,7 @@ def test_fence_inside_a_text_stays():
 
 
 def test_indented_fence_is_named():
-    assert str(read("apps:\n  ```yaml\n  a: b\n").faults[0]) == "apps.yaml:2:3: invalid YAML: the line is a fence of Markdown; remove it"
+    assert str(read("apps:\n  ```yaml\n  a: b\n").faults[0]) == "apps.yaml:2:3: invalid YAML: the line is a Markdown code fence; remove it"
 
 
 def test_other_fault_of_a_pasted_file_keeps_its_line():

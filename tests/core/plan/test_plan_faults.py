@@ -196,10 +196,7 @@ CASES: Mapping[str, tuple[str, str | bytes | None, str]] = {
     "a playbook for all machines": (
         "1-first.yaml",
         PHASE + "  - {task: t, run: [env, ansible-playbook, talos.yaml], done: gitops-stays-paused}\n",
-        (
-            "phases/1-first.yaml:3:20: do.0.run: ansible-playbook needs --limit with the machine; "
-            "without it, it changes every machine of the inventory"
-        ),
+        ("phases/1-first.yaml:3:20: do.0.run: ansible-playbook needs --limit with the node; without it, it changes every host in the inventory"),
     ),
     "a command without done": (
         "1-first.yaml",
@@ -237,7 +234,7 @@ CASES: Mapping[str, tuple[str, str | bytes | None, str]] = {
     "a file that is not part of a plan": (
         "two.yml",
         "a: 1\n",
-        "phases/two.yml:1:1: is not a file of a plan; use migration.yaml, apps.yaml, or N-name.yaml (lower case) for a phase",
+        "phases/two.yml:1:1: is not a plan file; use migration.yaml, apps.yaml, or N-name.yaml (lower case) for a phase",
     ),
     "a duplicate number of a phase": (
         "1-second.yaml",

@@ -56,7 +56,7 @@ def test_window_with_a_missing_part_is_refused(text):
 
 
 def test_large_file_is_refused_before_it_is_parsed(faults):
-    assert "phases/1-first.yaml:1:1: is larger than 4 MiB, the limit for a file of a plan" in faults({"1-first.yaml": "[" * (5 * 2**20)})
+    assert "phases/1-first.yaml:1:1: is larger than 4 MiB, the limit for a plan file" in faults({"1-first.yaml": "[" * (5 * 2**20)})
 
 
 def test_files_can_end_with_yml(load_plan, tmp_path):

@@ -195,7 +195,7 @@ def test_pass_of_an_earlier_transition_is_made_again(home: Home) -> None:
         ({"phase": "Failed", "reason": "Evicted", "message": "The node was low on disk."}, "was evicted: The node was low on disk.", True),
         (ended(exitCode=137, reason="Error"), "was killed by signal 9", True),
         (ended(exitCode=137, reason="OOMKilled"), "ran out of memory (its node has too little). It needs up to 256Mi", False),
-        (ended(exitCode=128, reason="StartError", message="python3 not found"), "cannot start its program: python3 not found. Its image", False),
+        (ended(exitCode=128, reason="StartError", message="python3 not found"), "cannot start its container: python3 not found. Its image", False),
         (ended(exitCode=1, reason="Error"), "has crashed with status 1", False),
     ],
 )
@@ -205,7 +205,7 @@ def test_failed_pod_is_reported_and_replaced_by_the_next_attempt(home: Home, sid
     home.pod(side)["status"] = status
     result = home.verify(FORWARD, change)
     assert (result.verdict, bool(result.values.get(SEND_AGAIN))) == ("block", is_repeated)
-    assert result.message.startswith(f"its Pod on the {side} {reason}")
+    assert result.message.startswith(f"its Pod on {'K3s' if side == 'source' else 'Talos'} {reason}")
     assert change.compare(FORWARD.observe(change.ref, home.context(), attempted=True)) == "before"
     home.start(FORWARD)
     assert home.verify(FORWARD, change).verdict == "not-yet"
@@ -216,7 +216,7 @@ def test_error_of_a_pass_ends_the_step_and_the_next_attempt_has_another_id(home:
     home.answer(error="The volume has 5 bytes free", reason="no-room")
     result = home.verify(FORWARD, change)
     assert (result.verdict, result.values.get(SEND_AGAIN)) == ("block", None)
-    assert result.message.startswith("The volume has 5 bytes free. Free some room on Talos")
+    assert result.message.startswith("The volume has 5 bytes free. Free some disk space on Talos")
     home.start(FORWARD)
     assert home.verify(FORWARD, change).verdict == "not-yet"
 
@@ -270,7 +270,7 @@ def test_requests_that_a_limit_range_refuses_are_left_out(home: Home) -> None:
 def test_copy_back_gets_the_claim_that_the_plan_names_later(home: Home) -> None:
     home.start(BACK)
     home.app = replace(home.app, keep_replaced_in="spare")
-    with pytest.raises(SendRefused, match="has no claim spare"):
+    with pytest.raises(SendRefused, match="has no PVC spare"):
         home.start(replace(BACK, copy="again"))
     home.clusters["source"].put("PersistentVolumeClaim", "spare")
     home.start(BACK)
@@ -281,7 +281,7 @@ def test_no_pass_writes_to_a_volume_that_another_pod_uses(home: Home) -> None:
     """Also if the Pods of the copy were there first."""
     home.start(FIRST)
     home.clusters["target"].put("Pod", "notes-1", **running("node"))
-    with pytest.raises(SendRefused, match="Pod notes-1 on the target uses claim notes"):
+    with pytest.raises(SendRefused, match="Pod notes-1 on Talos uses PVC notes"):
         home.start(FORWARD)
 
 
@@ -332,7 +332,7 @@ def test_refused_connection_is_shown_only_when_the_receiver_should_listen(home: 
     change, context = home.start(FORWARD), home.context()
     home.pod("target")["status"]["phase"] = "Running"
     home.answer(warning="No connection to 192.168.1.20:30791: Connection refused. Trying again", reason="no-connection")
-    assert FORWARD.verify(change, context).message == "its Pod on the target is starting"
+    assert FORWARD.verify(change, context).message == "its Pod on Talos is starting"
     context.clock.sleep(11)
     assert FORWARD.verify(change, context).message.endswith("Connection refused. Trying again")
 
@@ -342,8 +342,8 @@ def test_copy_back_reports_its_figures_and_leaves_the_kept_files_to_the_end(home
     home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept/move", "files": 2, "bytes": 0})
     result = home.verify(BACK, change)
     (text,) = leftovers([SimpleNamespace(result=result)])
-    assert result.message.startswith("3 files and folders")
-    assert f".portkey-migrate-kept/move of claim {APP}/{APP} on K3s. Warning: the app can read these files" in text
+    assert result.message.startswith("3 files and directories")
+    assert f".portkey-migrate-kept/move of PVC {APP}/{APP} on K3s. Warning: the app can read these files" in text
     assert "To delete only these saved files" in text
     _, command = OutcomePage("rollback", APP, "prepared", 0, [text]).blocks(wide=False)
     assert (type(command), command.text) == (Command, result.fix)  # it is never folded
@@ -354,7 +354,7 @@ def test_copy_back_names_the_large_files_beside_its_archive(home):
     change = home.start(BACK)
     home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept-move.tar", "files": 2, "bytes": 0})
     (text,) = leftovers([SimpleNamespace(result=home.verify(BACK, change))])
-    assert "is kept in .portkey-migrate-kept-move.* of claim" in text
+    assert "is kept in .portkey-migrate-kept-move.* of PVC" in text
 
 
 def test_command_that_deletes_kept_files_is_a_script_unless_that_cannot_be_written(home: Home, tmp_path) -> None:
@@ -390,7 +390,7 @@ def test_pod_that_is_lost_just_before_a_reminder_is_reported(home: Home) -> None
     assert home.verify(FORWARD, change).values[SEND_AGAIN]
     del home.clusters["target"].objects[Pass(APP, APP, "source", "last").pod("target")]
     home.start(FORWARD)
-    assert home.verify(FORWARD, change).message == "its Pod on the target was deleted"
+    assert home.verify(FORWARD, change).message == "its Pod on Talos was deleted"
     home.start(FORWARD)
     assert home.verify(FORWARD, change).verdict == "not-yet"
 
@@ -399,7 +399,7 @@ def test_deleted_pod_ends_the_step(home: Home) -> None:
     """For example because its node was drained."""
     change = home.start(FORWARD)
     del home.clusters["target"].objects[Pass(APP, APP, "source", "last").pod("target")]
-    assert home.verify(FORWARD, change).message == "its Pod on the target was deleted"
+    assert home.verify(FORWARD, change).message == "its Pod on Talos was deleted"
     home.start(FORWARD)
     assert home.verify(FORWARD, change).verdict == "not-yet"
 
@@ -446,7 +446,7 @@ def test_pass_without_a_node_for_its_pod_fails_within_a_minute(home: Home) -> No
         "Event", "pod", type="Warning", reason="FailedScheduling", message=f"{'x' * 178} end", involvedObject={"name": pod.name}
     )
     home.clock.after_sleep = lambda: home.pod("target")["metadata"].update(name=pod.name)
-    with pytest.raises(SendRefused, match=r"has no node after 60 s: claim notes: ProvisioningFailed: no disk; FailedScheduling: x+ end"):
+    with pytest.raises(SendRefused, match=r"has no node after 60 s: PVC notes: ProvisioningFailed: no disk; FailedScheduling: x+ end"):
         home.start(FORWARD)
     assert FORWARD.send_timeout <= 60
 
@@ -547,7 +547,7 @@ def test_no_helper_waits_for_a_claim_that_only_one_pod_can_use(home):
     home.clusters["target"].put("PersistentVolumeClaim", APP, spec={"accessModes": ["ReadWriteOncePod"]})
     home.clusters["target"].put("Pod", "notes-1", **running("node"))
     assert replace(BACK, copy="again").desired(Observation(None), home.context()) is None
-    with pytest.raises(SendRefused, match="Pod notes-1 on the target uses claim notes"):
+    with pytest.raises(SendRefused, match="Pod notes-1 on Talos uses PVC notes"):
         home.start(BACK)
     assert home.helpers("target") == []
 
@@ -584,5 +584,5 @@ def test_claim_that_several_nodes_use_gets_no_copy_for_one_node(home):
     ready = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
     for node in ("metal1", "metal2"):
         home.clusters["source"].put("Pod", node, **{**running(node), "status": ready})
-    with pytest.raises(Blocked, match="Pods on several nodes use claim notes/notes"):
+    with pytest.raises(Blocked, match="Pods on several nodes use PVC notes/notes"):
         spec_of_copy({"spec": {"accessModes": ["ReadOnlyMany"]}}, home.context().inventory.volumes[0], home.context())

@@ -154,7 +154,7 @@ def test_copy_back_of_files_that_were_not_measured_gets_a_claim_as_large_as_that
     assert options(home) == "--store /store --keep-in /store"
     home.answer("target", **DONE, kept={"folder": "/store", "files": 2, "bytes": 0})
     result = home.verify(BACK, change)
-    assert result.values[LEFTOVER_TEXT].endswith("is kept in claim notes/pm-kept-notes on K3s (2 files, 0.0 MiB in all)")
+    assert result.values[LEFTOVER_TEXT].endswith("is kept in PVC notes/pm-kept-notes on K3s (2 files, 0.0 MiB in all)")
     assert result.fix == "kubectl --context source -n notes delete pvc pm-kept-notes"
 
 
@@ -179,7 +179,7 @@ def test_named_claim_that_the_app_mounts_is_no_protection(home):
     assert "which `keep-replaced-in` names" in BACK.kept_files(home.context()).why_exposed()
 
 
-@pytest.mark.parametrize(("why", "cause"), [*OBSTACLES.items(), ("with claim pm-kept-notes, Pod notes/pm-copy-", with_silent_provisioner)])
+@pytest.mark.parametrize(("why", "cause"), [*OBSTACLES.items(), ("with PVC pm-kept-notes, Pod notes/pm-copy-", with_silent_provisioner)])
 def test_unannounced_lack_of_a_claim_stops_a_rollback_only_while_the_app_runs(home, why, cause):
     cause(home.clusters["source"])
     before = home.clusters["source"].read(STORE).object
@@ -225,7 +225,7 @@ def test_move_warns_of_a_store_that_the_last_rollback_did_without(home, values, 
     home.migration.sent_rows = lambda: rows
     change = home.start(TIMED)
     home.answer(**DONE)
-    assert ("did without claim pm-kept-notes" in home.verify(TIMED, change).values.get(FOR_THE_QUESTION, "")) == warns
+    assert ("ran without PVC pm-kept-notes" in home.verify(TIMED, change).values.get(FOR_THE_QUESTION, "")) == warns
 
 
 @pytest.mark.parametrize(("phase", "is_empty", "stays"), [("Succeeded", True, False), ("Succeeded", False, True), ("Running", True, True)])
@@ -268,7 +268,7 @@ def test_archive_of_an_earlier_release_is_named_until_a_copy_finds_it_gone(home)
     change = home.start(TIMED)
     home.answer(**DONE, exposed_on_sender=[ARCHIVE], exposed_on_receiver=[])
     said = [*exposed_files(snapshot), home.verify(TIMED, change).message, *_exposed_files([], context)]
-    assert [".portkey-migrate-kept-pm-1a2b-2.* in claim notes/notes on K3s" in text for text in said] == [True] * 3
+    assert [".portkey-migrate-kept-pm-1a2b-2.* in PVC notes/notes on K3s" in text for text in said] == [True] * 3
 
     change = home.start(FORWARD)
     home.answer(**DONE, exposed_on_sender=[], exposed_on_receiver=[])

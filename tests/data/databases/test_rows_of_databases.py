@@ -53,13 +53,13 @@ def compare(clusters: Clusters, rows: Mapping[str, int], lines: int = 23) -> Che
     [
         ({}, 23, "ok", "complete: 955 rows in 5 tables (before: 955) and 23 devices"),
         ({"post": 905}, 23, "ok", "complete: 960 rows in 5 tables (before: 955)"),
-        ({"session": 2}, 23, "warn", f"these have fewer rows than they had on the source: {PLACE} session: 2 of 40"),
-        ({"session": None}, 23, "block", f"the data on the target is not complete: {PLACE} session: none of 40"),
-        ({"audit": None}, 23, "block", f"the data on the target is not complete: {PLACE} audit: none of 0"),
-        ({"session": 2}, 22, "block", "the data on the target is not complete: devices: 22 of 23"),
-        ({"user": 1, "session": 0, "post": 0}, 23, "block", "the data on the target is not complete: "),
-        ({"post": 0}, 23, "block", f"the data on the target is not complete: {PLACE} post: 0 of 900"),
-        ({"post": 899, "session": 39, "user": 2}, 23, "warn", "these have fewer rows than they had on the source: "),
+        ({"session": 2}, 23, "warn", f"these have fewer rows than they had on K3s: {PLACE} session: 2 of 40"),
+        ({"session": None}, 23, "block", f"the data on Talos is not complete: {PLACE} session: none of 40"),
+        ({"audit": None}, 23, "block", f"the data on Talos is not complete: {PLACE} audit: none of 0"),
+        ({"session": 2}, 22, "block", "the data on Talos is not complete: devices: 22 of 23"),
+        ({"user": 1, "session": 0, "post": 0}, 23, "block", "the data on Talos is not complete: "),
+        ({"post": 0}, 23, "block", f"the data on Talos is not complete: {PLACE} post: 0 of 900"),
+        ({"post": 899, "session": 39, "user": 2}, 23, "warn", "these have fewer rows than they had on K3s: "),
     ],
 )  # fmt: skip
 def test_only_lost_data_ends_the_move(clusters: Clusters, difference: dict[str, int | None], lines: int, verdict: str, message: str) -> None:

@@ -82,7 +82,7 @@ def test_init_asks_about_the_outermost_folder():
 @pytest.mark.parametrize("at_once", [False, True])
 def test_init_says_that_the_apps_of_a_carried_disk_become_one(at_once):
     home = replace(home_with_objects(OBJECTS), all_at_once=at_once)
-    assert ("have to become one" in "".join(app_entry(home, home.apps[0]))) != at_once
+    assert ("into one" in "".join(app_entry(home, home.apps[0]))) != at_once
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_init_says_that_the_apps_of_a_carried_disk_become_one(at_once):
 def test_init_names_an_app_that_git_keeps_on_a_node_of_k3s(node, metadata, number):
     app = workload("Deployment/tv/tv", pods={"nodeSelector": {"kubernetes.io/hostname": node}}, **metadata)
     home = home_with_objects([app, manifest("Kustomization/flux-system/tv"), manifest("Node//attic")], [manifest("Node//cellar")])
-    assert [sentence.partition(".")[0] for sentence in refusals(home)] == ["Git names a node that Talos lacks for tv"] * number
+    assert [sentence.partition(".")[0] for sentence in refusals(home)] == ["Git pins tv to a node that Talos does not have"] * number
 
 
 def test_answers_to_the_questions_of_init_suffice_for_a_disk(tmp_path):
@@ -122,19 +122,19 @@ def test_folders_inside_each_other_move_with_one_disk():
     [
         ({"place": PLACE._replace(mount="/")}, "it is on /, which the system needs"),
         ({"place": PLACE._replace(file_system="vfat")}, "Talos finds only ext4 and xfs"),
-        ({"place": PLACE._replace(device_type="lvm")}, "no whole disk or partition .lvm"),
+        ({"place": PLACE._replace(device_type="lvm")}, "not a whole disk or partition .lvm"),
         ({"place": PLACE._replace(root="/media")}, "bind mount"),
         ({"place": PLACE._replace(other_mounts="/boot")}, "the disk also has /boot"),
         ({"place": PLACE._replace(clones="/dev/sdc1")}, "/dev/sdc1 has the same UUID"),
-        ({"place": PLACE._replace(options="defaults")}, "has to start without it"),
-        ({"place": PLACE._replace(options="nofail,x-systemd.automount")}, "has to start without it"),
+        ({"place": PLACE._replace(options="defaults")}, "has to boot without it"),
+        ({"place": PLACE._replace(options="nofail,x-systemd.automount")}, "has to boot without it"),
         ({"place": PLACE._replace(clones="\nWelcome")}, "is not known"),
         ({"outage": 300}, "no time to carry it"),
-        ({"node_names": ()}, "to which machine of Talos"),
+        ({"node_names": ()}, "which Talos"),
         ({"method": "singleton"}, "its method keeps no data"),
         ({"more": [FETCHER]}, "would be taken from /mnt/disk/films of Deployment fetcher/fetcher"),
-        ({"more": claim("other", "music", local={"path": "/mnt/disk/music"})}, "would be taken from claim other/music"),
-        ({"method": "handover", "volumes": {"/mnt/disk": ON_DISK, "player/library": ON_DISK}}, "is no folder of one machine"),
+        ({"more": claim("other", "music", local={"path": "/mnt/disk/music"})}, "would be taken from PVC other/music"),
+        ({"method": "handover", "volumes": {"/mnt/disk": ON_DISK, "player/library": ON_DISK}}, "is not a directory on a single node"),
         ({"volumes": {"/mnt/disk": ON_DISK, "/mnt/disc": ON_DISK}}, "the plan names the volume /mnt/disc"),
     ],
 )
@@ -148,7 +148,7 @@ def test_local_volume_moves_with_its_disk_unless_a_chart_defines_it():
     volumes = {"/mnt/disk": ON_DISK, "player/music": ON_DISK}
     assert data_on_machines_is_in_the_plan(player(more, volumes=volumes)).verdict == "ok"
     more[-1]["metadata"] |= of_release("player", "radio")
-    with pytest.raises(Blocked, match="the path of K3s again"):
+    with pytest.raises(Blocked, match="the path that it has on K3s"):
         player(more, volumes=volumes)
 
 

@@ -44,13 +44,13 @@ def test_disk_is_not_taken_from_another_workload_with_the_same_claim():
 def test_volume_that_only_its_application_lists_is_refused():
     """Argo CD can mark its objects with any label."""
     application = manifest("Application.argoproj.io/argocd/disks", status={"resources": [{"kind": "PersistentVolume", "name": "player-music"}]})
-    with pytest.raises(Blocked, match="the path of K3s again"):
+    with pytest.raises(Blocked, match="the path that it has on K3s"):
         player([*RADIO, application], volumes=WITH_MUSIC)
 
 
 def test_volume_of_an_application_in_another_cluster_is_refused():
     tracked = manifest("PersistentVolume//player-music", RADIO[-1]["spec"], annotations={"argocd.argoproj.io/tracking-id": "disks:/PersistentVolume"})
-    with pytest.raises(Blocked, match="the path of K3s again"):
+    with pytest.raises(Blocked, match="the path that it has on K3s"):
         player([*RADIO[:-1], tracked], volumes=WITH_MUSIC)
 
 

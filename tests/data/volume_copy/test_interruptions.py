@@ -17,7 +17,7 @@ from tests.data.volume_copy.volumes import describe, write
 pytestmark = pytest.mark.world("subprocess", "sleep")
 
 LARGE = "0123456789" * 10_000
-NEW = {"same": "same", "changed": "new version", "added/file": "new", "becomes-file": "new file", "becomes-folder/inside": "new folder"}
+NEW = {"same": "same", "changed": "new version", "added/file": "new", "becomes-file": "new file", "becomes-folder/inside": "new directory"}
 NEW |= {"large": f"new{LARGE[3:]}", "renamed/large": f"{LARGE}x"}
 OLD = {"same": "same", "changed": "old version", "becomes-folder": "old file", "only-here/one": "only here", "becomes-file/old": "only here too"}
 OLD |= {"large": f"{LARGE}, which was longer", "old-name/large": f"{LARGE}y"}

@@ -163,13 +163,13 @@ class Cluster(ClusterApi):
         """The flags last until its next start."""
         self.machine.stop("kube-apiserver")
         self._start_api_server(*flags)
-        wait_for(f"the API server of {self.machine.name}", lambda: self.request("GET", "/readyz").ok)
+        wait_for(f"the API server on {self.machine.name}", lambda: self.request("GET", "/readyz").ok)
 
     def start(self):
         """Starts the server with its components, or starts it again, and waits until it is ready."""
         self._start_datastore()
         self._start_api_server()
-        wait_for(f"the API server of {self.machine.name}", lambda: self.request("GET", "/readyz").ok)
+        wait_for(f"the API server on {self.machine.name}", lambda: self.request("GET", "/readyz").ok)
         shared = {"kubeconfig": self.kubeconfig, "leader_elect": "false", "secure_port": 0}
         keys = {"service_account_private_key_file": self.folder / "accounts.key", "root_ca_file": self.folder / "ca.crt"}
         pods = f"{self.distribution.pod_network}/16"

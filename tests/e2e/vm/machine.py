@@ -84,7 +84,7 @@ class VirtualMachine:
         usb = ["-device", "qemu-xhci,addr=10", "-qmp", f"unix:{self._monitor},server=on,wait=off"]  # its slot is after those of the cards
         options = [*board.split(), *usb, *self._disk_options(first_disk), *self._plug_in_cards(), *system]
         self._computer.start(self._process, ["qemu-system-x86_64", *options])
-        self.wait_for("the API of Talos", lambda: socket.create_connection((self.machine.address, API_PORT), 5).close() or True)
+        self.wait_for("the Talos API", lambda: socket.create_connection((self.machine.address, API_PORT), 5).close() or True)
 
     def _disk_options(self, first_disk):
         yield from ("-device", "ahci,id=ahci")

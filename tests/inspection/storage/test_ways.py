@@ -77,7 +77,7 @@ def test_ceph_that_runs_in_k3s_is_copied():
     osd = workload("rook-ceph", image="quay.io/ceph/ceph:v19", labels={"app": "rook-ceph-osd"})
     assignment = assigned(osd, *app_with_claims("papers", data=RBD, files=CEPHFS))
     assert ways(assignment) == {"papers/data": "copy", "papers/files": "copy"}
-    assert propose_methods(assignment)["papers"][:2] == ("copy", "its Ceph ends with K3s")
+    assert propose_methods(assignment)["papers"][:2] == ("copy", "its Ceph cluster is lost when K3s is decommissioned")
 
 
 def test_only_the_local_volume_of_a_mixed_app_is_copied():
@@ -164,7 +164,7 @@ def test_method_copy_copies_all_but_shares_unless_the_plan_corrects_it():
             app_with_claims("video", a=OWN_NFS, b=OWN_NFS) + app_with_claims("other", c=OWN_NFS),
             "copy",
             {},
-            "same files as claim other/c and claim video/b",
+            "same files as PVC other/c and PVC video/b",
         ),
         (app_with_claims("video", a=OWN_NFS), "copy", {"concurrent_shares": ("192.168.1.10:/srv",)}, "is copied, so the app would no longer see"),
         (app_with_claims("video", films=NFS), "shared", {"concurrent_shares": ("nas:/films",)}, "but the app writes to 192.168.1.5:/films"),
@@ -193,7 +193,7 @@ def test_claim_that_another_app_mounts_is_not_copied(source, settings):
         app, assignment = written.apps["video"], assign(objects, written)
         return read_data(app, assignment, read_workloads(app, assignment), context, "copied")["volumes"]
 
-    with pytest.raises(Blocked, match="claim video/files cannot be copied, because app tagger mounts it too"):
+    with pytest.raises(Blocked, match="PVC video/files cannot be copied, because app tagger mounts it too"):
         volumes_with(video=("video",), tagger=("tagger",))
     assert [volume.way for volume in volumes_with(video=("video", "tagger"))] == ["copy"]
 

@@ -86,7 +86,7 @@ def test_passwords_are_generated_anew_only_while_vaultwarden_is_down(operator: O
     operator.delete("target", "Job", "global-secrets", "secret-generator")
     operator.deploy("global-secrets")
     operator.wait(120)
-    assert "a password was generated anew: target/Secret/global-secrets/immich" in reasons(world)
+    assert "a password was regenerated: target/Secret/global-secrets/immich" in reasons(world)
 
 
 @pytest.mark.parametrize(("policy", "deleted"), [("upsert-only", False), ("sync", True)])
@@ -98,4 +98,4 @@ def test_external_dns_deletes_names_only_with_the_policy_sync(operator: Operator
     patch = {"spec": {"template": {"spec": {"containers": [{**container, "args": args}]}}}}
     operator.patch("target", "Deployment", "external-dns", "external-dns", patch)
     operator.wait(700)
-    assert ("external-dns on the target deleted the name grocy.themainfreak.com" in reasons(world)) is deleted
+    assert ("external-dns on the target deleted the DNS name grocy.themainfreak.com" in reasons(world)) is deleted

@@ -35,7 +35,7 @@ REFUSED = {
 ADMITTED = {
     "a Pod without labels, owner and volumes": pod(),
     "only one of its labels": pod({"tier": "web"}),
-    "another value": pod({**LABELS, "tier": "worker"}),
+    "a different value": pod({**LABELS, "tier": "worker"}),
     "a neighbour with all its labels and a longer name": pod(LABELS, "ReplicaSet/films.v2-admin-5d4f8b7c9"),
     "a dot in a name is no pattern": pod(owner="ReplicaSet/films-v2-5d4f8b7c9"),
     "the CronJob of a neighbour with all its labels": pod(LABELS, "Job/report-29000000"),

@@ -137,8 +137,8 @@ def test_app_that_git_suspends_can_be_resumed_only_by_a_commit(tmp_path: Path) -
 
 def test_verdict_expects_a_paused_source_after_the_switchover(home: Home) -> None:
     home.world.environment.dns.point("photos.home.arpa", "192.168.1.60")
-    assert any("its sync is not paused on the source" in one for one in home.judge("photos", "routed")["reasons"])
+    assert any("its sync is not paused on K3s" in one for one in home.judge("photos", "routed")["reasons"])
     suspend(home, "photos")
     assert not any("paused" in one for one in home.judge("photos", "routed")["reasons"])
-    assert any("its sync is still paused on the source" in one for one in home.judge("photos", "planned")["reasons"])
+    assert any("its sync is still paused on K3s" in one for one in home.judge("photos", "planned")["reasons"])
     assert not any("paused" in one for one in home.judge("notes", "planned")["reasons"])

@@ -41,21 +41,19 @@ def test_empty_backup_is_not_clean(operator: Operator, world: Simulation) -> Non
     operator.wait(60)
     request_backup(world)
     operator.wait_until(lambda: operator.backup_status().get("lastManualSync"), within=400)
-    assert backup_reasons(world, "quiesced") == [
-        f"{APP} is quiesced, but the backups of the source lack 120 writes from before the backup was requested"
-    ]
+    assert backup_reasons(world, "quiesced") == [f"{APP} is quiesced, but the backups on K3s lack 120 writes from before the backup was requested"]
     assert backup_reasons(world, "prepared") == []
 
 
 def test_protected_requires_a_backup_by_the_target_in_its_own_repository(operator: Operator, world: Simulation) -> None:
     """The backup must contain the writes that the source accepted."""
     operator.wait(60)
-    missing = f"{APP} is protected, but the backups of the target lack 120 writes that the source accepted"
+    missing = f"{APP} is protected, but the backups on Talos lack 120 writes that K3s accepted"
     assert backup_reasons(world, "protected") == [missing]
     source_repository = data_audit.repository(world, "source", APP)
     assert source_repository is not None
     source_repository.save(world, ((-1_000_000, 120),), "target")
-    assert backup_reasons(world, "protected") == [missing, f"{APP}: the source's backup repository contains 1 backups of the target"]
+    assert backup_reasons(world, "protected") == [missing, f"{APP}: the K3s backup repository contains 1 backups from Talos"]
 
 
 def test_app_without_backups_lacks_no_writes(operator: Operator, world: Simulation) -> None:

@@ -94,8 +94,8 @@ def test_circle_fails_the_requests_and_is_reported(moved):
     lead(moved, "target", "source")
     moved.scale("target", APP, 0)
     assert serves(moved) == "none"
-    assert [reason for reason in verdict(moved.world, {})["reasons"] if "circle" in reason] == [
-        f"connections could circle: {APP}/pm-to-{APP} has led to both relays"
+    assert [reason for reason in verdict(moved.world, {})["reasons"] if "could loop" in reason] == [
+        f"connections could loop: {APP}/pm-to-{APP} has pointed to both relays"
     ]
 
 

@@ -85,5 +85,5 @@ def test_world_as_found_lacks_the_changes_of_phase_0() -> None:
 
 
 def test_unknown_world_is_rejected_with_a_list_of_the_worlds() -> None:
-    with pytest.raises(KeyError, match=f"no world is named portky; there are {', '.join(worlds.names())}"):
+    with pytest.raises(KeyError, match=f"no world is named portky; choose one of {', '.join(worlds.names())}"):
         worlds.make("portky", 1)

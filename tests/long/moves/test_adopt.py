@@ -58,7 +58,7 @@ def test_prepared_apps_are_adopted_and_forgotten(tmp_path, monkeypatch):
         # Kubernetes ignores the selector that such a patch leaves behind, so a relay would get no request.
         by_hand("source", '-n wiki patch services wiki -p {"spec":{"type":"ExternalName","externalName":"wiki.example.net"}}')
         by_hand("target", "-n wiki scale deployments/wiki --replicas=1")
-        expect(3, "change in DNS wiki.rack.example", "adopt", "app", "wiki", *YES)
+        expect(3, "change the DNS record of wiki.rack.example", "adopt", "app", "wiki", *YES)
         operator.lab.ask("point", host="wiki.rack.example", address="10.1.0.220")
         assert adopt_and_roll_back() == 0
         by_hand("source", "-n wiki scale deployments/wiki --replicas=1")

@@ -234,7 +234,7 @@ def test_new_mac_address_is_checked_and_then_configured(owner_of):
     with owner_of("rolling") as owner:
         owner.is_killed("installed", "apply-config")
         owner.plans("mac", f'"{NEW_MAC}"')
-        assert "still has the card" in owner.install().error["what"]
+        assert "still has the network interface" in owner.install().error["what"]
         assert owner.systems() == {K3S_DISK: "k3s"}
         owner.meets("replace_card")
         assert owner.install().code == 0

@@ -193,7 +193,7 @@ def test_other_claim_is_named_by_each_command(tmp_path):
         assert "notes-big is new on Talos" in move.read("status")
         assert "notes-big is new on Talos" in move.without_the_name(code=DECLINED)
         move.run("rollback")
-        assert "does not mount claim" in move.run("advance", code=DECLINED)
+        assert "does not mount PVC" in move.run("advance", code=DECLINED)
         assert "notes-big" in move.without_the_name("--to", "planned", code=DECLINED)
 
 

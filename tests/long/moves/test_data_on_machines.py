@@ -54,8 +54,8 @@ def test_downtime_is_refused_while_the_apps_still_run(world, tmp_path):
             result = operator.run_command(*command)
             shown = " ".join(f"{result.out} {result.err}".split())
             assert result.code == 3, shown
-            assert "claim notes/notes on NFS" in shown
-            assert "claim photos/" not in shown
+            assert "PVC notes/notes on NFS" in shown
+            assert "PVC photos/" not in shown
         assert operator.apps_down() == []
 
 
@@ -64,8 +64,8 @@ def test_verdict_sees_the_loss_if_no_check_prevents_it(world, tmp_path, monkeypa
         monkeypatch.setitem(registry.CHECKS, name, replace(registry.check_by_id(name), run=passes))
     document = rehearse("node/solo", seed=1, world=world, home=plan(tmp_path, shared=True), to="installed", folder=tmp_path / "run")
     assert document["reasons"] == [
-        "solo runs Talos, and the data of claim notes/notes was only on that machine",
-        f"solo runs Talos, and the NFS folder {SHARE} was only on that machine",
+        "solo runs Talos, and the data of PVC notes/notes was only on that node",
+        f"solo runs Talos, and the NFS directory {SHARE} was only on that node",
     ]
 
 
@@ -82,7 +82,7 @@ def test_copied_claims_pass_and_both_typed_questions_name_what_is_left_behind(wo
             assert result.code == 0, result
             return (tmp_path / "question").read_text()
 
-        statement = f"This data is left behind, and `migrate` has no copy of it: NFS folder {SHARE} of Deployment"
+        statement = f"This data is left behind, and `migrate` has no copy of it: NFS directory {SHARE} of Deployment"
         assert statement in run("advance", "task", "begin-downtime")
         for app in ("blog", "feeds", "notes", "photos"):
             run("advance", "app", app, "--to", "transferred")
@@ -101,8 +101,8 @@ def test_data_without_an_app_on_a_later_machine_blocks_the_first_one(tmp_path):
 
 def test_init_copies_what_a_machine_of_k3s_serves(world):
     home = replace(home_of(world), all_at_once=True)
-    assert [home.proposals[app][:2] for app in ("notes", "photos")] == [("copy", "its file server ends with K3s")] * 2
+    assert [home.proposals[app][:2] for app in ("notes", "photos")] == [("copy", "its file server is lost when K3s is decommissioned")] * 2
     assert home.products[1].volumes == "local-path"
     assert [component.way for component in fates(home).components if "nfs" in component.name] == [Way.LEFT]
     assert f'# leave-behind:\n#   nfs:\n#     - "{SHARE}"\n' in files(home)["phases/migration.yaml"]
-    assert any(f"before its machine is converted: NFS folder {SHARE}" in warning for warning in unaccounted(home))
+    assert any(f"before its node is converted: NFS directory {SHARE}" in warning for warning in unaccounted(home, ()))

@@ -98,7 +98,7 @@ def test_app_can_be_rolled_back_before_its_machine_is_touched(state: str, tmp_pa
         ("app/notes", "export-on-k3s", "exports-are-elsewhere"),
         ("app/notes", "exports-full", "507 Insufficient Storage"),
         ("app/notes", "restore-differs", "try-restore-first"),
-        ("app/notes", "claim-still-used", "Pod editor on the source uses claim notes"),
+        ("app/notes", "claim-still-used", "Pod editor on K3s uses PVC notes"),
         ("app/photos", "flux-resumes-itself", "flux-stays-paused"),
         ("node/solo", "export-missing", "everything-is-exported"),
         ("node/solo", "export-key-lost", "everything-is-exported"),
@@ -164,9 +164,9 @@ def test_status_says_what_is_down_and_how_to_go_back(tmp_path: Path, capsys: pyt
     assert main(["status", "-C", str(SOLO), "--state", str(tmp_path / "state")]) == 0
     shown = capsys.readouterr().out
     assert "4 apps have been down since" in shown
-    assert "until all machines run Talos" in shown
+    assert "until all nodes run Talos" in shown
     assert shown.splitlines()[-2:] == [
-        "Next: migrate advance      (continues with all apps and machines)",
+        "Next: migrate advance      (continues with all apps and nodes)",
         "or:   migrate rollback all      (starts everything on K3s again)",
     ]
     assert main(["report", "-C", str(SOLO), "--state", str(tmp_path / "state")]) == 0

@@ -47,7 +47,7 @@ def verdict(operator, check, *subject):
 
 def test_small_disk_blocks(tmp_path):
     with home_with(tmp_path, du=DU) as operator:
-        assert "a disk of 250 GiB holds all" in refusal(operator, "preflight")
+        assert "a disk of 250 GiB holds everything" in refusal(operator, "preflight")
         operator.change_plan("disk: 50", "disk: 250", "migration.yaml")
         assert verdict(operator, "talos-disks-have-room") == "ok"
 
@@ -63,7 +63,7 @@ def test_small_disk_blocks_the_drain_of_a_rolling_migration(tmp_path):
 def test_size_of_a_claim_warns_and_that_of_its_export_blocks(tmp_path):
     with home_with(tmp_path, apps="{photos: {volume: {size: 60Gi, bytes: 50000000000}}}") as operator:
         assert verdict(operator, "talos-disks-have-room") == "warn"
-        assert "only if much data goes to solo:" in " ".join(operator.run_command("preflight").out.split())
+        assert "only if a lot of data goes to solo:" in " ".join(operator.run_command("preflight").out.split())
         operator.run_command("advance", "task", "vm-snapshots", "-y")
         assert operator.run_command("advance", "app", "photos", "--to", "prepared", "-y").code == 0, operator.results[-1]
         assert "talos-disks-have-room: the volumes take" in refusal(operator, *BEGIN)

@@ -85,7 +85,7 @@ def test_apps_that_a_check_refuses_in_the_lab_are_named_and_the_others_move(atti
 
     status, screen = screen_of("app blog", tmp_path, capsys)
     assert status == 3
-    assert "can be outdated" in screen
+    assert "may be outdated" in screen
     assert "migrate init" in screen
 
 
@@ -100,7 +100,7 @@ def test_home_without_an_app_for_the_lab_is_skipped(attic, tmp_path, capsys):
     status, screen = screen_of("all", tmp_path, capsys)
     assert status == 0
     assert "Nothing was rehearsed" in screen
-    assert "the last `migrate init` has seen no app of this name" in screen
+    assert "the last `migrate init` found no app of this name" in screen
     assert rehearsed("all", tmp_path)["verdict"] == "skipped"
 
 

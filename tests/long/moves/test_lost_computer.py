@@ -115,7 +115,7 @@ def test_wrong_passphrase_and_changed_copy_are_refused_and_nothing_changes(team)
     team.lose_computer()
     team.happen("change source")
     (wrong := team.operator.folder / "wrong").touch(0o600)
-    wrong.write_text("another passphrase")
+    wrong.write_text("a different passphrase")
     assert "passphrase is wrong" in team.run("state", "restore", "--passphrase-from", f"file:{wrong}", status=8)
     team.happen("change target")
     before = team.world().store.objects["source"]["Lease"]["kube-system", "portkey-migrate"]
@@ -134,7 +134,7 @@ def test_wrong_passphrase_is_refused_before_the_wait_and_the_next_command_keeps_
     team.kill_after("advance", "copy-last:source/notes")
     team.lose_computer()
     (wrong := team.operator.folder / "wrong").touch(0o600)
-    wrong.write_text("another passphrase")
+    wrong.write_text("a different passphrase")
     output = team.run("state", "restore", "--source-context", "source", "--passphrase-from", f"file:{wrong}", status=8)
     assert "passphrase is wrong" in output
     assert "Waiting" not in output
@@ -163,7 +163,7 @@ def test_old_backup_is_refused_and_restores_the_move_if_no_cluster_has_a_copy(te
     team.happen("delete source target")
     assert "no copy of a journal was found" in team.restore(status=3)
     output = team.restore(file)
-    assert "has gone on after this backup" in output
+    assert "has continued since this backup" in output
     assert "newest data is on Talos" in output
     team.run("rollback", *NOTES, "-y")
     team.assert_served_by("source")
@@ -177,7 +177,7 @@ def test_backup_does_not_revive_a_migration_that_has_ended(team):
     team.run("rollback", *NOTES, "--to", "planned", "-y")
     team.lose_computer()
     changes = team.operator.lab.ask("ledger", ours=True)
-    assert "the migration was ended from another folder" in team.restore(file, status=5)
+    assert "the migration was ended from another directory" in team.restore(file, status=5)
     team.run("rollback", *NOTES, "-y", status=7)
     assert team.operator.lab.ask("ledger", ours=True) == changes
 
@@ -205,7 +205,7 @@ def test_writes_on_k3s_survive_a_whole_rollback_and_a_second_move_that_no_copy_k
     team.kill_after("advance", "copy-last:source/notes")
     team.lose_computer()
     output = team.restore(file)
-    assert "until no request of it can arrive" in output
+    assert "until none of its requests can still arrive" in output
     assert "newest data is on K3s" in output
     screens = (output, team.run("rollback", *NOTES, "-y"), team.run("status"))
     assert [screen.count("the journal is not copied") for screen in screens] == [1, 0, 1]
@@ -344,7 +344,7 @@ def test_backup_replaces_only_an_earlier_backup_and_checks_each_passphrase(team)
     assert "is not an earlier backup" in refusal(team, 2, "--new-passphrase")
     file.write_bytes(encrypt_file(Archive(MANIFEST, {}).packed(), lost_computer.PASSPHRASE))
     assert "backup of another journal" in refusal(team, 2)
-    (team.operator.folder / "passphrase").write_text("another passphrase")
+    (team.operator.folder / "passphrase").write_text("a different passphrase")
     assert "not the passphrase of the earlier copies" in team.run("state", "backup", *team.passphrase, status=8)
 
 

@@ -193,7 +193,7 @@ def test_guard_tells_each_finding_once(operator: LabOperator, server: Any) -> No
 
     change(operator, DEPLOYMENT, {"spec.replicas": 0})
     operator.wait(60)
-    assert "vaultwarden does not work since its move" in run(operator, "guard", code=9)
+    assert "vaultwarden does not work after its move" in run(operator, "guard", code=9)
     assert run(operator, "guard", code=9) == ""  # it is still wrong, but nothing is new
     change(operator, DEPLOYMENT, {"spec.replicas": 1})
     operator.wait(60)
@@ -215,9 +215,9 @@ def test_guard_tells_each_finding_once(operator: LabOperator, server: Any) -> No
     assert "The soak of vaultwarden is over" in last
     assert run(operator, "guard", code=9) == ""
     assert [title.removeprefix("[simulation] ") for title in server.titles] == [
-        "vaultwarden does not work since its move",
+        "vaultwarden does not work after its move",
         "vaultwarden has a new image on Talos",
-        "vaultwarden does not work since its move",
+        "vaultwarden does not work after its move",
         "Automatic sync of vaultwarden is on again on K3s",
         "The soak of vaultwarden is over",
         "Pod starts of vaultwarden are allowed again on K3s",

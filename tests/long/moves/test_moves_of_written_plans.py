@@ -64,6 +64,6 @@ def test_operator_is_not_told_to_switch_off_k3s_while_an_app_is_in_no_plan(home_
     (home / "phases" / "apps.yaml").write_text("apps: {}\n")
     with lab_operator(tmp_path, "attic", home) as operator:
         preflight = operator.run_command("preflight")
-        assert (preflight.code, "would end with K3s" in preflight.out) == (0, True), preflight
+        assert (preflight.code, "would be lost when K3s" in preflight.out) == (0, True), preflight
         refusal = operator.run_command("advance", "-y", "--confirm", "attic")
         assert (refusal.code, "Deployment/notes/notes" in refusal.err) == (3, True), refusal

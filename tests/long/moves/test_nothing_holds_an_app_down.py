@@ -191,7 +191,7 @@ def test_failed_move_returns_by_itself_within_its_limit(owner_after, before, fau
         assert owner.served_by() == "source"
         assert owner.longest_downtime() < OUTAGE
         assert re.search(f"waiting for the files to arrive: Pod notes/{BACK} on K3s has not started: \\w+: {WARNING}", owner.said)
-        assert re.search("with claim pm-kept-notes.*where the app can read them.*undo-scale-to-0:source", owner.said)
+        assert re.search("with PVC pm-kept-notes.*where the app can read them.*undo-scale-to-0:source", owner.said)
         assert owner.claims_with_kept_files() == {"notes", *earlier}
         assert bool(owner.world().store.get("source", CLAIM, "notes", "pm-kept-notes")) == (ROLL_BACK in before)
 

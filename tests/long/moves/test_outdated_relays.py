@@ -84,10 +84,10 @@ def test_new_ports_and_a_renumbered_node_reach_the_relays(tmp_path):
     with home(tmp_path) as (blog, feeds):
         add_port(feeds, K3S)
         assert "migrate refresh" in feeds.expect(3, "advance app feeds -y")
-        refresh(feeds, "pm-relay-feeds@target has other ports")
+        refresh(feeds, "pm-relay-feeds@target has different ports")
         for side in (K3S, TALOS):
             add_port(blog, side)
-        refresh(blog, "pm-relay-blog@source has other ports")
+        refresh(blog, "pm-relay-blog@source has different ports")
         services = (feeds.get(K3S, "Service", "pm-to-feeds"), feeds.get(TALOS, "Service", "feeds"), blog.get(TALOS, "Service", "pm-to-blog"))
         assert [service["spec"]["ports"][-1]["port"] for service in services] == [9090] * 3
         addresses = blog._request("get", TALOS, "Node", "", "cellar")["status"]["addresses"]
@@ -129,7 +129,7 @@ def test_stand_in_follows_a_renamed_workload(tmp_path):
     with home(tmp_path) as (blog, feeds):
         feeds.create(K3S, "Deployment", "reader", spec=feeds.get(K3S, "Deployment", "feeds")["spec"])
         feeds.delete(K3S, "Deployment", "feeds")
-        refresh(feeds, "stands for no workload")
+        refresh(feeds, "no longer stands in for any workload")
         assert [bool(feeds.get(TALOS, "ReplicaSet", f"pm-relay-{name}")) for name in ("feeds", "reader")] == [False, True]
         blog.expect(0, "rollback app blog --to planned -y --confirm attic")
         assert (feeds.get(TALOS, "ReplicaSet", "pm-relay-reader"), feeds.get(K3S, "Service", "pm-to-reader")) == (None, None)

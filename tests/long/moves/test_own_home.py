@@ -110,7 +110,7 @@ def test_app_with_data_is_rehearsed_although_the_plan_creates_a_vm(tmp_path):
     plan = own(lab_home("portkey-start-apps"), tmp_path)
     file = plan / "phases" / "migration.yaml"
     new_vm = "  loft: { vm: 114, becomes: worker, new: { host: pve, ip: 192.168.0.14, cpu: 4, memory: 8192 } }\n"
-    file.write_text(file.read_text().replace("their conversion\n", f"their conversion\n{new_vm}"))
+    file.write_text(file.read_text().replace("which they are converted\n", f"which they are converted\n{new_vm}"))
     document = rehearse("app/grocy", to="prepared", home=plan, home_state=tmp_path, folder=tmp_path / "run")
     assert (document["verdict"], document["blocked_by"], "node/loft" in document["not_simulated"]) == ("clean", [], True)
 

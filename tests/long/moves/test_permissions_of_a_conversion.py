@@ -18,6 +18,6 @@ def test_conversion_without_permission_changes_nothing(tmp_path: Path) -> None:
         operator.lab.ask("scenario", name="permission-missing", app="metal2")
         changes = len(operator.lab.ask("ledger"))
         refused = operator.run_command("advance", "node", "metal2", "-y")
-        assert (refused.code, "patch Node in the cluster on the source" in refused.err) == (3, True), refused
+        assert (refused.code, "patch Node in the cluster on K3s" in refused.err) == (3, True), refused
         assert len(operator.lab.ask("ledger")) == changes
         assert operator.states()["node/metal2"] == "k3s"

@@ -151,7 +151,7 @@ def start_job(owner):
 
 
 OBSTACLES = {
-    "selector": (tie_to_old_machine, "Deployment notes/notes selects other machines than porch"),
+    "selector": (tie_to_old_machine, "Deployment notes/notes selects nodes other than porch"),
     "cordoned": (cordon, "porch is cordoned"),
     "drained": (drain_old_machine, "uncordon attic"),
     "anti-affinity": (keep_apart_from_pod_on_new_machine, "a required podAntiAffinity keeps Pod notes/notes-"),
@@ -159,7 +159,7 @@ OBSTACLES = {
     "not-ready": (lambda owner: happen(owner, switch_off, NEW), "porch of K3s is not Ready"),
     "bare-pod": (lambda owner: owner.add_user_of_claim(K3S, "Pod", "look"), "Pod notes/look has no owner that would start it again"),
     "job": (start_job, "of a Job uses a volume"),
-    "static-volume": (lambda owner: happen(owner, forget_provisioner), "has a folder that no provisioner has made"),
+    "static-volume": (lambda owner: happen(owner, forget_provisioner), "has a directory that no provisioner created"),
     "begun-move": (lambda owner: owner.expect(0, "advance app notes --to prepared -y"), "the move of notes to Talos has begun"),
 }
 
@@ -227,7 +227,7 @@ def test_node_addresses_architectures_and_a_cordon_are_named_before_the_downtime
 def test_other_build_on_the_destination_blocks_only_a_plan_that_knows_this_loss(tmp_path, edition, status):
     with home_with_two_volumes(tmp_path, plan_of_edition(tmp_path, edition)) as owner:
         happen(owner, move_tag, owner.pod(K3S)["containers"][0]["image"])
-        assert "porch has another build" in owner.expect(status, f"{ADVANCE} -y")
+        assert "porch has a different image digest" in owner.expect(status, f"{ADVANCE} -y")
         assert (owner.seen_by_users()["outage_seconds"] == 0) == (status == REFUSED)
 
 
@@ -262,7 +262,7 @@ def test_no_to_the_question_stops_nothing_and_leaves_nothing(tmp_path, monkeypat
     [
         (
             lambda owner: owner.change_pod(K3S, nodeSelector={HOSTNAME: NEW}),
-            "Deployment notes/notes selects other machines than attic",
+            "Deployment notes/notes selects nodes other than attic",
             lambda owner: owner.change_pod(K3S, nodeSelector=None),
         ),
         (
@@ -348,7 +348,7 @@ def test_status_and_guard_say_that_the_app_is_down_after_a_kill(owner, command, 
 def test_status_of_the_task_tells_of_the_comparison_in_each_direction(owner):
     for command in (ADVANCE, ROLLBACK):
         owner.expect(0, f"{command} -y")
-        assert "copied to the other machine, where all files have the same checksums (notes: " in owner.expect(0, "status task on-k3s")
+        assert "copied to the other node, where all files have the same checksums (notes: " in owner.expect(0, "status task on-k3s")
 
 
 def test_relocation_on_talos_goes_on_as_soon_as_its_helpers_have_ended(owner):

@@ -53,7 +53,7 @@ def test_refusals_are_those_of_the_real_rollback(operator):
     assert_same_refusal(operator, "app notes --talos-is-off", "Talos is not off")
     operator.lab.ask("scenario", name="rollback-blocked", app="notes")
     for words in ("app notes", "all"):
-        assert_same_refusal(operator, words, "nodes of the source can run Pods")
+        assert_same_refusal(operator, words, "nodes can run Pods")
     screen = operator.run_command("rollback", "app", "notes", "--dry-run").out
     assert screen.index("kubectl") < screen.index("The rollback would be refused now:") < screen.index("uncordon NODE")
 

@@ -75,7 +75,7 @@ def test_other_users_of_the_claim_are_refused_until_they_are_stopped(owner):
     said = refusal(owner)
 
     for user in ("worker on K3s", "worker on Talos", "report on K3s", "report on Talos", "Job repair on K3s", "Pod shell on Talos"):
-        assert f"{user} also mounts claim notes" in said
+        assert f"{user} also mounts PVC notes" in said
     assert "-n notes scale deployment/worker --replicas=0" in said
     assert "will not start CronJob report again" in said
     assert "also mounts" in owner.expect(3, f"{ROLLBACK} --without-copy")

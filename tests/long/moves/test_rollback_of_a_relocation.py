@@ -267,10 +267,10 @@ def test_rollback_that_fails_before_the_start_is_given_up_by_itself(owner):
     down = owner.seen_by_users()["outage_seconds"]
     publish_new_build(owner)
     said = owner.expect(REFUSED, f"{ROLLBACK} -y")
-    assert "attic has another build" in said
+    assert "attic has a different image digest" in said
     assert "The rollback was given up" in said
     assert (state(owner), owner.seen_by_users()["outage_seconds"]) == ("done", down)
-    assert "its rollback was given up" in owner.expect(0, "status task on-k3s")
+    assert "its rollback was abandoned" in owner.expect(0, "status task on-k3s")
     assert_runs_with_all_writes(owner, NEW)
 
 

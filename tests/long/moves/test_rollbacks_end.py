@@ -128,7 +128,7 @@ def test_app_returns_while_talos_is_off(tmp_path, app, what):
 
         said = move.run("rollback", "--talos-is-off")
 
-        assert ("deny its machines access to the storage" in said) == ((app, what) == (APP, "talos"))
+        assert ("deny its nodes access to the storage" in said) == ((app, what) == (APP, "talos"))
         after = move.verdict()["apps"][0]
         assert (after["serves"], after["lost_writes"], after["double_writer_seconds"]) == ("source", 0, 0)
         move.happen("switch-on", 30 if what == "machine" else 0)  # a node needs a moment to be ready again
@@ -182,7 +182,7 @@ def test_app_does_not_start_on_a_volume_that_was_partly_overwritten(tmp_path, at
 
         said = move.run("rollback", "--talos-is-off", code=7)
 
-        assert "does not start before you have restored a backup" in said
+        assert "will not start until you have restored a backup" in said
         assert "has not kept the earlier files" in said
         assert "undo-scale-to-0:source" not in said
 

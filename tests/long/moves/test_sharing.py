@@ -255,6 +255,6 @@ def test_role_of_an_earlier_release_gets_one_error_that_names_the_command(start)
 
     operator = start("hall", change=remove_permission)
     refusal = operator.migrate("advance app films", code=3)
-    assert "create, delete, get, patch ValidatingAdmissionPolicy in the cluster on the source" in refusal
+    assert "create, delete, get, patch ValidatingAdmissionPolicy in the cluster on K3s" in refusal
     assert "apply the roles that `migrate roles` prints" in refusal
     assert operator.lab.ask("ledger", ours=True) == []

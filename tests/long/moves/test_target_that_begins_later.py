@@ -84,10 +84,10 @@ def test_new_cluster_is_created_and_used(tmp_path: Path) -> None:
         for command, label in (("preflight", "then"), ("preflight app alpha", "Next")):  # the whole plan gets `state backup` first
             checked = operator.run_command(*command.split())
             assert (checked.code, "Only K3s was checked" in checked.out, checked.out.splitlines()[-1]) == (0, True, f"{label}: migrate advance")
-        assert "refuses the move at present: the target does not exist yet" in checked.out
+        assert "refuses the move at present: Talos does not exist yet" in checked.out
         refused = operator.run_command("advance", "app", "alpha")
         assert refused.code == 3, refused
-        assert "the target does not exist yet" in refused.err
+        assert "Talos does not exist yet" in refused.err
         assert refused.err.endswith(" migrate advance\n")
         install_new0(operator)
         advanced = operator.run_command("advance")

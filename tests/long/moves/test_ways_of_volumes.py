@@ -111,7 +111,7 @@ def test_rollback_without_talos_warns_of_the_share_beside_a_copy(tmp_path, monke
         operator.lab.ask("scenario", name="switch-off", app="notes")
         operator.wait(60)
         result = operator.run_command("rollback", "app", "notes", "--talos-is-off", "-y", "--confirm", "attic")
-        assert "deny its machines access to the storage" in " ".join(f"{result.out} {result.err}".split()), result
+        assert "deny its nodes access to the storage" in " ".join(f"{result.out} {result.err}".split()), result
 
 
 def test_argo_cd_is_not_resumed_while_git_mounts_the_folder(tmp_path):

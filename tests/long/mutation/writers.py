@@ -107,7 +107,7 @@ FORWARD = [
         LabRun(to="protected", disturbance=disturbances.argocd_backs_off),
         TWO_WRITERS,
         guards=(NO_FENCE,),
-        verdict_alone="on the source it is scaled to 1",
+        verdict_alone="on K3s it is scaled to 1",
     ),
     Mutation(
         "paused sync not checked again",
@@ -115,7 +115,7 @@ FORWARD = [
         LabRun(to="protected", scenario="pause-reverted", disturbance=disturbances.argocd_backs_off),
         TWO_WRITERS,
         guards=(NO_FENCE,),
-        verdict_alone="its sync is not paused on the source",
+        verdict_alone="its sync is not paused on K3s",
     ),
     Mutation("Pod starts not blocked", NO_FENCE.apply, LabRun(to="protected", disturbance=disturbances.scale_source_up_for_60_s), TWO_WRITERS),
     Mutation(

@@ -44,7 +44,7 @@ def test_question_names_the_volumes_that_keep_one_replica():
 def test_volume_without_a_known_healthy_replica_elsewhere_blocks(objects):
     result = run(context_of(objects))
     assert result.verdict == "block"
-    assert result.message.endswith("No other machine is known to keep a healthy replica of notes/data")
+    assert result.message.endswith("No other node is known to keep a healthy replica of notes/data")
     assert "kubectl --context talos get replicas.longhorn.io" in result.fix
 
 

@@ -87,16 +87,16 @@ def inventory(storage):
 
 
 LOST = {
-    "claim that no Pod mounts": ([local("metal2")], "claim notes/data"),
-    "volume for several nodes": ([local("metal1", "metal2")], "claim notes/data"),
-    "hostPath volume without a node": ([volume(hostPath={"path": "/data"})], "claim notes/data"),
-    "released volume": ([local("metal2", phase="Released")], "volume pvc-1, whose claim notes/data was deleted"),
-    "volume that never had a claim": ([local("metal2", phase="Available", claim="")], "volume pvc-1"),
+    "claim that no Pod mounts": ([local("metal2")], "PVC notes/data"),
+    "volume for several nodes": ([local("metal1", "metal2")], "PVC notes/data"),
+    "hostPath volume without a node": ([volume(hostPath={"path": "/data"})], "PVC notes/data"),
+    "released volume": ([local("metal2", phase="Released")], "PV pvc-1, whose PVC notes/data was deleted"),
+    "volume that never had a claim": ([local("metal2", phase="Available", claim="")], "PV pvc-1"),
     "folder of an app at 0 replicas": ([workload(folder("/srv/files/"))], "/srv/files of Deployment notes/web"),
     "folder of a CronJob": ([workload(folder("/backup"), kind="CronJob")], "/backup of CronJob notes/web"),
     "folder of a DaemonSet below /etc": ([workload(folder("/etc/pihole"), kind="DaemonSet")], "/etc/pihole"),
     "folder in K3s' storage": ([pod("files", volumes=[folder("/var/lib/rancher/k3s/storage/x")])], "Pod files/files"),
-    "NFS by address": ([nfs(ADDRESS)], f"claim notes/data on NFS ({ADDRESS}:/export)"),
+    "NFS by address": ([nfs(ADDRESS)], f"PVC notes/data on NFS ({ADDRESS}:/export)"),
     "NFS by the address of K3s": ([nfs("192.168.0.100")], "on NFS"),
     "NFS by the node's name": ([nfs("Metal2.lan")], "on NFS (Metal2.lan:/export)"),
     "NFS by another name": ([nfs("files.lan")], "on NFS (files.lan:/export)"),
@@ -105,10 +105,10 @@ LOST = {
     "NFS by a Service's address": ([nfs("10.43.0.9"), *NFS_SERVER], "10.43.0.9:/export"),
     "NFS by a Service's name": ([nfs("nfs.notes.svc.cluster.local"), *NFS_SERVER], "(nfs.notes.svc.cluster.local:/export)"),
     "NFS by a Service without Pods": ([nfs("10.43.0.9"), service(), SLICE], "10.43.0.9:/export"),
-    "NFS in a Pod": ([workload({"nfs": {"server": ADDRESS, "path": "/media"}})], f"NFS folder {ADDRESS}:/media of Deployment notes/web"),
-    "Ceph monitor": ([workload(name="mon-a", labels={"app": "rook-ceph-mon"}, **on("metal2"))], "daemons of Ceph in notes"),
-    "claim on Ceph in K3s": ([OSD, volume(csi={"driver": "rook-ceph.rbd.csi.ceph.com"})], "claim notes/data on Ceph"),
-    "Longhorn replica": ([LONGHORN, replica("metal2")], "claim notes/data on Longhorn"),
+    "NFS in a Pod": ([workload({"nfs": {"server": ADDRESS, "path": "/media"}})], f"NFS directory {ADDRESS}:/media of Deployment notes/web"),
+    "Ceph monitor": ([workload(name="mon-a", labels={"app": "rook-ceph-mon"}, **on("metal2"))], "daemons in notes"),
+    "claim on Ceph in K3s": ([OSD, volume(csi={"driver": "rook-ceph.rbd.csi.ceph.com"})], "PVC notes/data on Ceph"),
+    "Longhorn replica": ([LONGHORN, replica("metal2")], "PVC notes/data on Longhorn"),
 }
 HARMLESS = {
     "volume of another node": [local("metal1")],
@@ -178,8 +178,8 @@ def test_folder_that_an_app_leaves_behind_is_needed_until_the_app_has_moved():
 
 def test_app_that_cannot_move_is_named_beside_its_data():
     def refuse(_):
-        raise Blocked("notes: claim notes/other is Pending")
+        raise Blocked("notes: PVC notes/other is Pending")
 
     context = context_of([local("metal2")])
     context.migration.expected = refuse
-    assert run(context, "data-on-machines-is-in-the-plan").message.endswith("an app that cannot move: notes: claim notes/other is Pending")
+    assert run(context, "data-on-machines-is-in-the-plan").message.endswith("an app that cannot move: notes: PVC notes/other is Pending")

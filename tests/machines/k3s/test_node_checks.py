@@ -81,7 +81,7 @@ FAULTS: list[tuple[str, Fault, str]] = [
     (
         "node-disk-has-no-data",
         lambda h: h.target.put(make_object("PersistentVolume", "media", "", spec={"nfs": {"server": "192.168.0.13", "path": "/media"}})),
-        "NFS export for volume media",
+        "NFS export for PV media",
     ),
     ("etcd-snapshot-is-fresh", lambda h: h.copies.clear(), "no snapshot"),
     ("etcd-snapshot-is-fresh", lambda h: h.copies[0].update(intact=False), "no snapshot"),
@@ -89,14 +89,14 @@ FAULTS: list[tuple[str, Fault, str]] = [
     ("vm-is-the-machine", lambda h: h.answers.update(vm={"host": "gondor", "uuid": "other"}), "not the machine"),
     ("vm-is-the-machine", lambda h: h.answers.update(vm={}), "no VM 104"),
     ("vm-is-the-machine", lambda h: h.answers.update(vm={"host": "gondor", "uuid": ""}), "not known"),
-    ("vm-id-is-free", lambda h: setattr(h, "node", replace(NODE, new={"host": "gondor", "memory": 1024})), "VM 104 exists already: metal2"),
+    ("vm-id-is-free", lambda h: setattr(h, "node", replace(NODE, new={"host": "gondor", "memory": 1024})), "VM 104 already exists: metal2"),
     ("proxmox-has-room", lambda h: setattr(h, "node", replace(NODE, new={"memory": 20000})), "16384 MiB of memory free"),
     ("proxmox-has-room", lambda h: h.answers.update(free_storage=2**30), "1 GiB free"),
     ("proxmox-has-room", lambda h: h.answers.update(free_storage=None), "no storage"),
     ("talos-iso-exists", lambda h: h.answers.update(has_iso=False), "does not have local:iso/talos.iso"),
-    ("permissions-suffice", lambda h: h.source.denied.add(("create", "Pod/eviction")), "create Pod/eviction in the cluster on the source"),
-    ("permissions-suffice", lambda h: h.source.denied.add(("delete", "Node")), "delete Node in the cluster on the source"),
-    ("permissions-suffice", lambda h: h.target.denied.add(("patch", "Node")), "patch Node in the cluster on the target"),  # for a rollback
+    ("permissions-suffice", lambda h: h.source.denied.add(("create", "Pod/eviction")), "create Pod/eviction in the cluster on K3s"),
+    ("permissions-suffice", lambda h: h.source.denied.add(("delete", "Node")), "delete Node in the cluster on K3s"),
+    ("permissions-suffice", lambda h: h.target.denied.add(("patch", "Node")), "patch Node in the cluster on Talos"),  # for a rollback
     ("permissions-suffice", lambda h: h.answers.update(privileges={"/vms/104": ["VM.Audit"]}), "VM.PowerMgmt in Proxmox"),
     ("k3s-service-can-be-controlled", lambda h: h.answers.update(obstacle=("id 1000", "")), "id 1000"),
     ("k3s-service-can-be-controlled", lambda h: h.answers.update(service=K3sService(fixed_server="/etc/zzz.yaml")), "/etc/zzz.yaml"),
@@ -104,8 +104,8 @@ FAULTS: list[tuple[str, Fault, str]] = [
     ("k3s-api-is-elsewhere", lambda h: reach_api_at(h, "k3s.lan", "192.168.0.13"), "https://k3s.lan:6443, which is metal2"),
     ("vm-can-be-changed", lambda h: h.answers["vm"].update(protected=True), "VM 104 is protected"),
     ("vm-can-be-changed", lambda h: h.answers["vm"].update(under_ha=True), "managed by HA"),
-    ("vm-can-be-changed", lambda h: h.answers["vm"].update(volume="/dev/disk/by-id/nvme-1"), "could not attach its K3s disk again"),
-    ("machine-firmware-fits", lambda h: h.answers["vm"].update(firmware="uefi"), "started with BIOS"),
+    ("vm-can-be-changed", lambda h: h.answers["vm"].update(volume="/dev/disk/by-id/nvme-1"), "could not reattach its K3s disk"),
+    ("machine-firmware-fits", lambda h: h.answers["vm"].update(firmware="uefi"), "booted with BIOS"),
     ("machine-firmware-fits", lambda h: h.answers.update(vm={}, output="uefi 1\nx86_64\nsse4_2\n"), "Secure Boot is on"),
     ("reboots-are-paused", lambda h: h.timers[0].update(active=True), "dnf-automatic.timer on metal0"),
     ("reboots-are-paused", lambda h: h.source.put(make_object("DaemonSet", "kured", "kube-system", spec={})), "kured"),
@@ -185,7 +185,7 @@ def test_task_checks_every_machine_of_the_plan(home: Home) -> None:
     context.node = context.machine = None
     context.plan = cast("Plan", SimpleNamespace(nodes={"metal0": Node("metal0", 0, "worker"), "metal2": NODE}))
     assert check_by_id("vm-can-be-changed").run(context).fix == "qm set 104 --protection 0"
-    assert check_by_id("k3s-service-can-be-controlled").run(context).message == "machines checked: 2"
+    assert check_by_id("k3s-service-can-be-controlled").run(context).message == "nodes checked: 2"
 
 
 def test_app_with_a_usb_device_needs_the_privilege_for_its_mapping(home: Home) -> None:
@@ -384,7 +384,7 @@ def test_server_is_back_when_it_is_ready_and_votes(home: Home) -> None:
     home.source.put(server("metal2", ready=False))
     assert "not Ready" in check.run(home.context()).message
     del home.source.objects["Node", "", "metal2"]
-    assert "not a node" in check.run(home.context()).message
+    assert "not a K3s node" in check.run(home.context()).message
 
 
 @pytest.mark.parametrize("id_", [*IDS, *AFTER])
@@ -395,7 +395,7 @@ def test_check_without_a_node_does_not_claim_that_it_is_converted(home: Home, id
     context.node = context.machine = None
     result = check_by_id(id_).run(context)
     if id_ in ("k3s-service-can-be-controlled", "machine-firmware-fits", "vm-can-be-changed"):
-        assert result.message == "machines checked: 1"
+        assert result.message == "nodes checked: 1"
     else:
         assert result.passes == (id_ in OF_THE_CLUSTER)
 

@@ -63,7 +63,7 @@ def test_server_joins_through_another_one_that_is_ready(home: Home) -> None:
     step = JoinThrough("metal2")
     assert step.sent_only(home.context()) == {"server": "192.168.0.12", "service": home.answers["service"]._asdict()}
     home.source.put(server("metal1", ready=False))
-    with pytest.raises(Blocked, match="no other K3s server is Ready"):
+    with pytest.raises(Blocked, match="no other Ready K3s server"):
         step.sent_only(home.context())
 
 
@@ -120,7 +120,7 @@ def test_drain_needs_the_permission_to_evict(home: Home) -> None:
     context, step = home.context(), Drain("source", "metal2")
     context.migration.planned_calls = lambda: [PlannedCall(verb, ref) for verb, ref in step.possible_calls(context)]
     assert [str(one) for one in permissions.needed_for(context, context.migration.planned_calls())] == [
-        "create Pod/eviction in the cluster on the source", "list PodDisruptionBudget in the cluster on the source",
+        "create Pod/eviction in the cluster on K3s", "list PodDisruptionBudget in the cluster on K3s",
     ]  # fmt: skip
 
 

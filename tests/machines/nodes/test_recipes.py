@@ -71,7 +71,7 @@ def test_k3s_is_only_overwritten_after_a_typed_confirmation() -> None:
 
 def test_first_question_says_if_the_machine_cannot_come_back():
     first_items = [items_without_proxmox(disk)[0] for disk in ("", "/dev/sdb")]
-    assert ["not return to K3s" in item.question for item in first_items] == [True, False]
+    assert ["cannot return to K3s" in item.question for item in first_items] == [True, False]
 
 
 def test_server_joins_through_another_one_before_it_starts() -> None:

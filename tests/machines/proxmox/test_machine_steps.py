@@ -122,7 +122,7 @@ def test_only_the_recorded_disk_is_detached() -> None:
     """Otherwise a second run could detach the disk of Talos."""
     fake = FakeVms()
     fake.vms["104"]["scsi0"] = "local-lvm:vm-104-disk-7,size=50G"
-    with pytest.raises(Blocked, match="another system disk"):
+    with pytest.raises(Blocked, match="a different system disk"):
         change_of(DetachDisk(104), context_for(fake))
 
 

@@ -179,7 +179,7 @@ def test_only_the_source_is_connected_confirmed_and_pinned(computer: Computer) -
 def test_what_needs_the_target_is_refused_with_the_next_command(computer: Computer) -> None:
     error = computer.command(lambda transitions: connect(transitions)[0]["target"])
     assert isinstance(error, NoTarget)
-    assert (error.exit, error.what, error.hint) == (3, "the target does not exist yet", "migrate advance")
+    assert (error.exit, error.what, error.hint) == (3, "Talos does not exist yet", "migrate advance")
 
 
 def test_wrong_source_is_refused_before_the_target_exists(computer: Computer) -> None:
@@ -298,13 +298,13 @@ def test_target_that_is_named_later_is_confirmed(computer: Computer) -> None:
     text = settings.read_text()
     settings.write_text(f"{text}target: {{kubeconfig: {computer.home}/k3s.yaml, context: admin@portkey}}\n")
     computer.command(connect)
-    assert [question[0].partition(".")[0] for question in computer.operator.questions] == ["First run", "The new cluster was not confirmed yet"]
+    assert [question[0].partition(".")[0] for question in computer.operator.questions] == ["First run", "The new cluster has not been confirmed yet"]
     assert computer.pins() == {"source": "k3s", "target": "talos"}
 
 
 def test_plan_without_a_bootstrap_needs_the_context_of_the_target_only_for_what_uses_it(computer: Computer) -> None:
     """With a single K3s server, the plan begins before Talos runs."""
     systems, _ = computer.command(connect, replace(PLAN, tasks={}))
-    with pytest.raises(NoTarget, match="no context is set for the target") as error:
+    with pytest.raises(NoTarget, match="no context is set for Talos") as error:
         systems["target"]
     assert error.value.hint == "migrate preflight --target-context NAME"

@@ -67,7 +67,7 @@ def test_model_is_compared_with_the_plan(model, verdict):
     [
         ([node(installer="")], "with the overlay rpi_5"),
         ([node(installer="ghcr.io/siderolabs/installer:v1.14.1")], "with the overlay rpi_5"),
-        ([node(), node("pc", board="")], "an installer of its own"),
+        ([node(), node("pc", board="")], "its own"),
         ([node(installer=INSTALLER.replace("14.1", "12.2"))], "has no overlay"),
     ],
 )
@@ -85,7 +85,7 @@ def test_installer_from_the_schematic_of_another_board_is_refused(tmp_path):
 
 
 def test_board_that_runs_an_iso_gets_no_configuration():
-    with pytest.raises(Blocked, match="has not started from a card"):
+    with pytest.raises(Blocked, match="has not booted from a card"):
         boards.new_card(node(), OLD, OLD.disks, "")
 
 
@@ -139,11 +139,11 @@ def test_questions_name_a_medium_from_which_the_board_starts(board, medium):
     on_nvme = Hardware(disks=(Disk("/dev/nvme0n1", 500 * 10**9, has_k3s=True),))
     result = boards.card_to_prepare(planned, plan_with(planned), on_nvme)
     assert f"a new {medium} of at least 440 GB" in result.values[FOR_THE_QUESTION]
-    assert ("For a smaller card, set `disk`" in result.fix) == ("card" in medium)
+    assert ("For a smaller card, set the node's `disk`" in result.fix) == ("card" in medium)
     assert "SSD" not in boards.card_to_prepare(planned, plan_with(planned), OLD).fix
     (swap,) = recipes.start_in_maintenance(planned, NodeInventory("pi", "192.168.1.5", hardware=on_nvme))
     assert f"Put in the {medium} with Talos" in swap.question
-    assert ("another MAC address" in swap.question) == (board != "rpi_5")
+    assert ("a different MAC address" in swap.question) == (board != "rpi_5")
 
 
 def test_owner_of_a_compute_module_hears_of_its_emmc():

@@ -86,7 +86,7 @@ def test_selector_that_could_match_several_disks_is_refused():
 def test_selector_with_the_serial_of_a_sata_disk_is_refused_while_k3s_runs():
     """Talos would not find the disk: tests/e2e/areas/machines/test_talos_vm.py shows the serials that it reports."""
     found = parsed([disk("sda", serial="A"), disk("sdb", serial="B")])
-    with pytest.raises(Blocked, match=r"another serial, or none, for /dev/sdb"):
+    with pytest.raises(Blocked, match=r"a different serial, or none, for /dev/sdb"):
         install_disk.chosen(found, Node("attic", 0, "controlplane", config="own.yaml"), {"diskSelector": {"serial": "B"}})
 
 

@@ -70,7 +70,7 @@ def result(home, server, image, patch=None):
     [
         ("installer:v1", "ok", "has the installer"),
         ("installer:v2", "block", "does not have the installer"),
-        ("installer/ID:v1", "block", "is no name of an image"),
+        ("installer/ID:v1", "block", "is not an image"),
         ("installer:busy", "warn", "answers 429"),
         ("installer:plain", "warn", "unknown url type: http"),
         ("private:v1", "warn", "answers 401"),

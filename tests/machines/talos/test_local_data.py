@@ -81,5 +81,5 @@ def test_undo_destroys_only_a_disk_that_is_known_to_have_no_data(changes, result
 
 def test_claim_of_the_operator_is_not_taken_for_a_copy(monkeypatch):
     monkeypatch.setattr(MakeEmptyClaim, "ref", lambda *_: Ref("target", "PersistentVolumeClaim", "notes", "data"))
-    with pytest.raises(Blocked, match="claim notes/data exists on Talos"):
+    with pytest.raises(Blocked, match="PVC notes/data exists on Talos"):
         MakeEmptyClaim("data").desired(Observation({"metadata": {"name": "data"}}), context_for(FakeVms()))

@@ -43,9 +43,9 @@ def test_disk_in_an_own_configuration_counts(home):
     [
         ({"install_disk": DATA.name}, "which an app keeps"),
         ({"install_disk": ""}, "does not say which one"),
-        ({"mac": CARDS[1].mac}, "one of its other cards"),
-        ({"board": "rock64"}, "has begun with no `board`"),
-        ({"vm": 107}, "has begun with no `vm`"),
+        ({"mac": CARDS[1].mac}, "one of its other network interfaces"),
+        ({"board": "rock64"}, "began with no `board`"),
+        ({"vm": 107}, "began with no `vm`"),
     ],
 )
 def test_value_that_cannot_be_used_is_refused(home, changes, why):
@@ -65,7 +65,7 @@ def test_patch_may_not_lead_to_another_disk(tmp_path, install):
     (tmp_path / "patch.yaml").write_text("machine: {install: {disk: /dev/sdb, wipe: true}}")
     install_disk.refuse_other_disk_in_patches([K3S, SPARE], [SPARE], node, str(tmp_path))
     (tmp_path / "patch.yaml").write_text(f"machine: {{install: {{{install}}}}}")
-    with pytest.raises(Blocked, match=r"patch\.yaml could make Talos erase another disk"):
+    with pytest.raises(Blocked, match=r"patch\.yaml could make Talos erase a disk"):
         install_disk.refuse_other_disk_in_patches([K3S, SPARE], [SPARE], node, str(tmp_path))
 
 

@@ -42,7 +42,7 @@ def test_control_plane_that_reports_another_card_is_asked_at_its_planned_address
     assert verdict(cluster, "talos-etcd-is-healthy") == "ok"
     assert running_control_planes(cluster.context()) == ["192.168.0.11", "192.168.0.12"]
     joined = run(cluster, "node-has-joined", "metal2")
-    assert (joined.verdict, joined.message) == ("warn", "metal2 has joined with the address 10.0.0.12, not 192.168.0.12")
+    assert (joined.verdict, joined.message) == ("warn", "metal2 has joined with the IP address 10.0.0.12, not 192.168.0.12")
 
 
 def test_control_plane_that_has_stopped_looking_for_etcd_is_not_waited_for(cluster):
@@ -63,7 +63,7 @@ def test_version_of_talosctl(home, monkeypatch):
     home.talosctl.version = "v1.14.0"
     home.systems["talos"] = home.new_talos()
     result = run(home, "talosctl-has-the-machines-version")
-    assert (result.verdict, result.message) == ("block", "talosctl is v1.14.0, and the machines get Talos v1.12.3")
+    assert (result.verdict, result.message) == ("block", "talosctl is v1.14.0, and the nodes get Talos v1.12.3")
     assert result.fix.splitlines()[0] == "curl -fLo talosctl https://github.com/siderolabs/talos/releases/download/v1.12.3/talosctl-darwin-arm64"
 
 
@@ -202,7 +202,7 @@ def test_second_bootstrap_is_refused_on_every_control_plane(home: Home) -> None:
     home.install("metal1", "metal2")
     assert verdict(home, "talos-is-not-bootstrapped") == "ok"
     home.machine("metal2").has_data = True
-    assert run(home, "talos-is-not-bootstrapped").message == "etcd was bootstrapped already: metal2 has data"
+    assert run(home, "talos-is-not-bootstrapped").message == "etcd was already bootstrapped: metal2 has data"
     home.machine("metal1").on = False
     with pytest.raises(Unreachable):
         run(home, "talos-is-not-bootstrapped")
@@ -273,7 +273,7 @@ def test_control_plane_that_does_not_work_in_etcd(cluster: Home) -> None:
     for name, state in (("has_data", False), ("learner", True), ("on", False)):
         setattr(cluster.machine("metal1"), name, state)
         result = run(cluster, "talos-etcd-is-healthy")
-        assert (result.verdict, result.message) == ("block", "these control planes of Talos do not work in its etcd: metal1")
+        assert (result.verdict, result.message) == ("block", "these Talos control planes are not working members of its etcd: metal1")
         setattr(cluster.machine("metal1"), name, not state)
     del cluster.systems["target"]
     assert verdict(cluster, "talos-etcd-is-healthy") == "ok"
@@ -292,9 +292,9 @@ def test_control_planes_accept_pods(cluster: Home) -> None:
 
 
 def test_etcd_has_three_members(cluster: Home) -> None:
-    assert run(cluster, "talos-etcd-has-3-of-3").message == "the etcd of Talos has 2 members, not 3"
+    assert run(cluster, "talos-etcd-has-3-of-3").message == "Talos' etcd has 2 members, not 3"
     cluster.machine("metal3").has_data = True
-    assert run(cluster, "talos-etcd-has-3-of-3").message == "the etcd of Talos has 3 members, not 3; not working: metal3"
+    assert run(cluster, "talos-etcd-has-3-of-3").message == "Talos' etcd has 3 members, not 3; not working: metal3"
     cluster.systems["target"]._node = as_control_plane(cluster.systems["target"])
     assert verdict(cluster, "talos-etcd-has-3-of-3") == "ok"
     cluster.machine("metal2").learner = True
@@ -324,14 +324,14 @@ def leave(cluster: Home, node: str, *apps: str) -> tuple[str, str]:
 def test_etcd_keeps_its_quorum_without_a_node(cluster: Home) -> None:
     assert leave(cluster, "metal2")[0] == "ok"
     cluster.machine("metal1").on = False
-    assert leave(cluster, "metal2") == ("block", "without metal2, the etcd of Talos loses its quorum: metal1 does not answer")
+    assert leave(cluster, "metal2") == ("block", "without metal2, Talos' etcd loses its quorum: metal1 does not answer")
 
 
 def test_last_control_plane_leaves_only_without_apps_and_other_nodes(cluster: Home) -> None:
     """Otherwise the apps would lose their cluster, and could not be rolled back."""
     cluster.machine("metal1").on = cluster.machine("metal1").has_data = False
     assert leave(cluster, "metal2")[0] == "warn"
-    assert leave(cluster, "metal2", "speedtest") == ("block", "no other control plane of Talos answers, and these apps are there: speedtest")
+    assert leave(cluster, "metal2", "speedtest") == ("block", "no other Talos control plane answers, and these apps are there: speedtest")
     assert leave(cluster, "metal2", "node/metal1")[1].endswith("these nodes would lose their cluster: metal1")
     assert verdict(cluster, "talos-keeps-quorum", "metal2") == "ok"  # it has no configuration yet
 
@@ -374,7 +374,7 @@ def test_target_is_unused_until_another_node_or_an_app_is_on_it(cluster: Home) -
     cluster.systems["target"].nodes = ["metal2"]
     assert result().verdict == "ok"
     cluster.systems["target"].objects = local_volume("metal2")
-    assert (result().message, result().fix) == ("metal2 has data of the new cluster: claim notes/data", "migrate rollback node metal2")
+    assert (result().message, result().fix) == ("metal2 has data of the new cluster: PVC notes/data", "migrate rollback node metal2")
     cluster.plan = replace(cluster.plan, apps={"alpha": App("alpha", "stateless", (), 0.0, 0.0)})
     cluster.states["app/alpha"] = "prepared"
     assert (result().message, result().fix) == ("these are on the new cluster: alpha", "migrate rollback app alpha --to planned")

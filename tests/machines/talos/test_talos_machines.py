@@ -49,7 +49,7 @@ def test_existing_secrets_are_never_replaced(home: Home) -> None:
 def test_secrets_that_others_can_read_are_refused(home: Home) -> None:
     home.run(MakeSecrets())
     (home.credentials / "secrets.yaml").chmod(0o640)
-    with pytest.raises(Usage, match="other users of this machine can read it"):
+    with pytest.raises(Usage, match="other users of this computer can read it"):
         home.new_talos().read(SECRETS)
 
 
@@ -65,7 +65,7 @@ def test_no_secret_is_an_argument(home: Home) -> None:
 def test_other_version_of_talosctl_is_refused(home: Home) -> None:
     """The error contains the command that shows it."""
     home.talosctl.version = "v1.14.0"
-    with pytest.raises(Blocked, match=r"talosctl is v1\.14\.0, and the plan's machines have Talos v1\.12\.3") as caught:
+    with pytest.raises(Blocked, match=r"talosctl is v1\.14\.0, and the plan's nodes have Talos v1\.12\.3") as caught:
         home.run(MakeSecrets())
     assert caught.value.hints[0].command.startswith("curl -fLo talosctl https://github.com/siderolabs/talos/releases/download/v1.12.3/")
     assert not home.credentials.exists()

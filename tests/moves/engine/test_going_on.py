@@ -59,7 +59,7 @@ def test_no_ends_the_command_with_the_next_one(harness, monkeypatch):
     harness.plan = questions("told")
     monkeypatch.setattr(toy_moves.ConfirmingOperator, "answer", lambda *_: "")
     [outcome] = parts(harness)
-    assert (outcome.exit, outcome.error, outcome.lines, outcome.next) == (3, None, ("You have answered no.",), "To go on: migrate advance")
+    assert (outcome.exit, outcome.error, outcome.lines, outcome.next) == (3, None, ("You answered no.",), "To continue: migrate advance")
     assert isinstance(harness.run(lambda transitions: Phases(transitions).advance()), Refused)
 
 

@@ -29,4 +29,4 @@ def test_data_may_be_on_talos_from_the_start_of_the_app(attempted, said):
 def test_rollback_without_talos_warns_that_users_can_reach_the_app_there():
     (stop,) = items.undo([START])
     rows = [postponed(NewRow(stop.name, stored_items.to_data(stop)))]
-    assert "Keep users from Talos" in before_talos_returns(SimpleNamespace(id="app/notes", name="notes"), rows, None)[-1]
+    assert "Until then, keep users away from Talos" in before_talos_returns(SimpleNamespace(id="app/notes", name="notes"), rows, None)[-1]

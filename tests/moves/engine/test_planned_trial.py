@@ -58,7 +58,7 @@ def ends(questions, monkeypatch):
             end = coming.pop(0)
             if end == "killed":
                 raise toy_system.Killed
-            return block("Talos has no room") if end == "no-room" else ok(end, outcome=end, start_seconds=None, findings=[FINDING])
+            return block("Talos has no capacity") if end == "no-room" else ok(end, outcome=end, start_seconds=None, findings=[FINDING])
 
     monkeypatch.setitem(registry.STEPS, Judge.kind, Judge)
     monkeypatch.setattr(recipe, "forward", lambda *_: [Judge("old", 1)])
@@ -87,7 +87,7 @@ def decline_the_move(harness):
     [
         ("passed", "passed", ""),
         ("inconclusive", "inconclusive", f"Its last trial was inconclusive. {FINDING}."),
-        ("no-room", "not-tried", "Its trial on Talos was skipped: Talos has no room."),
+        ("no-room", "not-tried", "Its trial on Talos was skipped: Talos has no capacity."),
     ],
 )
 def test_app_moves_with_one_question_that_repeats_a_doubtful_result(harness, questions, ends, end, result, sentence):

@@ -73,9 +73,9 @@ def test_question_names_each_downtime_with_its_basis() -> None:
 @pytest.mark.parametrize(
     ("method", "text"),
     [
-        (METHODS["handover"], "with the new data is possible until you upgrade the app or end K3s"),
-        (METHODS["copy"], "with the new data is possible until you upgrade the app, end K3s, or convert a machine with its old data"),
-        (METHODS["singleton"], "is possible until K3s ends"),
+        (METHODS["handover"], "with the new data is possible until you upgrade the app or decommission K3s"),
+        (METHODS["copy"], "with the new data is possible until you upgrade the app, decommission K3s, or convert a node with its old data"),
+        (METHODS["singleton"], "is possible until K3s is decommissioned"),
     ],
 )
 def test_question_promises_only_what_the_method_guarantees(method: Method, text: str) -> None:

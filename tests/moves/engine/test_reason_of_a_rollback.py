@@ -24,4 +24,4 @@ def test_automatic_rollback_follows_its_reason_which_is_given_once(harness, monk
 def test_terminal_shows_the_reason_early_only_if_the_rollback_asks_for_help():
     progress, row = ShortProgress(), {"event": "row", "subject": "node/barn", "item": Question("Does it run?"), "direction": "back"}
     assert progress.lines({"event": "begin", "subject": "node/barn", "automatic": True, "why": "no disk"}) == ["! barn  Rolling back automatically"]
-    assert [progress.lines(row), progress.lines(row)] == [["! barn  What has failed: no disk"], []]
+    assert [progress.lines(row), progress.lines(row)] == [["! barn  What failed: no disk"], []]

@@ -121,7 +121,7 @@ def test_database_without_a_ready_pod_is_not_measured() -> None:
         WITH_DATABASE, members=(Member("Deployment", "other", 1, "photos"),), databases=(Database("photos", "other", "db", "postgres"),)
     )
     result = measure(Systems(5, {"a": 1}), without_pods, counted={"a": 1})
-    assert result.message == "at most about 5 B; not measured for database rows (no Pod of other is ready on the target)"
+    assert result.message == "at most about 5 B; not measured for database rows (no Pod of other is ready on Talos)"
 
 
 @pytest.mark.parametrize(("count", "text"), [(0, "0 B"), (1023, "1023 B"), (831_488, "812 KiB"), (3 * 1024**3, "3 GiB")])

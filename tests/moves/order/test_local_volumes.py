@@ -128,7 +128,7 @@ def test_plan_warns_if_data_goes_from_a_disk_to_a_card(tmp_path):
 
     assert warnings() == []
     decline(planned)
-    assert warnings()[0].startswith("The data of films goes from a disk of server to the card of right")
+    assert warnings()[0].startswith("The data of films goes from a disk of server to the SD card of right")
 
 
 @pytest.mark.parametrize(
@@ -136,13 +136,13 @@ def test_plan_warns_if_data_goes_from_a_disk_to_a_card(tmp_path):
     [
         ("node: right, {task: free, volumes: {app: wiki, to: server, cluster: k3s}}, app: wiki", "right has data of wiki"),
         ("{task: free, volumes: {app: wiki, to: left, cluster: k3s}}, node: left, app: notes, app: wiki", "left has data of notes and wiki"),
-        ("{task: free, volumes: {app: wiki, to: attic, cluster: k3s}}", "K3s has no machine attic"),
+        ("{task: free, volumes: {app: wiki, to: attic, cluster: k3s}}", "K3s has no node attic"),
         (
             (
                 "{task: free, volumes: {app: wiki, to: left, cluster: k3s}}, node: right, app: notes, "
                 "{task: back, volumes: {app: notes, to: left, cluster: talos}}"
             ),
-            "Talos has no machine left",
+            "Talos has no node left",
         ),
     ],
 )

@@ -43,7 +43,7 @@ def test_further_wave_is_preferred_to_a_soak_with_two_control_planes(tmp_path):
 def test_apps_that_need_all_machines_are_named_as_the_obstacle(tmp_path):
     planned = Planned(tmp_path, *THREE, *(App(name, 1 / 8, 40) for name in FARM))
     assert planned.proof().verdict == "block"
-    assert all("Talos (small) has no room for Deployment bees/bees: memory" in text for text in (planned.obstacles, planned.proof().message))
+    assert all("Talos (small) has no capacity for Deployment bees/bees: memory" in text for text in (planned.obstacles, planned.proof().message))
     assert "accept-waiting" not in planned.written
 
 
@@ -76,7 +76,7 @@ def test_database_never_waits_for_its_machine(tmp_path):
 def test_cordoned_machine_has_no_room_for_a_drain(tmp_path):
     (cordoned,) = THREE[0].manifests()
     cordoned["spec"]["unschedulable"] = True
-    assert "K3s (server) has no room" in Planned(tmp_path, cordoned, THREE[1], App("blog")).proof().message
+    assert "K3s (server) has no capacity" in Planned(tmp_path, cordoned, THREE[1], App("blog")).proof().message
 
 
 def test_machine_with_the_last_healthy_replica_stays_until_the_commit(tmp_path):
@@ -90,7 +90,7 @@ def test_machine_with_the_last_healthy_replica_stays_until_the_commit(tmp_path):
 
 def test_relays_on_k3s_need_room_until_the_users_have_left(tmp_path):
     planned, apps = Planned(tmp_path, *THREE, *(App(f"app{n}", 0) for n in range(56))), ", ".join(f"app: app{n}" for n in range(56))
-    assert "no room for the relays" in planned.rewrite(f"[node: small, {apps}, node: strong]").proof().message
+    assert "no capacity for the relays" in planned.rewrite(f"[node: small, {apps}, node: strong]").proof().message
     assert planned.rewrite(f"[node: small, {apps}, task: names-lead-to-talos, node: strong]").proof().passes
 
 
@@ -101,7 +101,7 @@ def test_no_app_is_down_if_two_machines_have_its_label(tmp_path):
 
 def test_app_that_needs_the_machine_with_its_data_is_offered_the_ways_out(tmp_path):
     planned = Planned(tmp_path, *THREE, App("blog"), App("films", data_on="strong", needs_gpu=True))
-    assert "films needs the labels or devices of strong, where its own data keeps K3s. Move everything at once" in planned.obstacles
+    assert "films needs the labels or devices of strong, which its data keeps in K3s. Switch to an all-at-once migration" in planned.obstacles
     assert f"{GPU}=true" in planned.proof().fix
     assert planned.proof().verdict == "block"
 
@@ -163,12 +163,12 @@ def test_room_of_an_existing_talos_is_what_its_pods_have_left(tmp_path):
 @pytest.mark.parametrize(
     ("rows", "subject", "why"),
     [
-        ("[node: small, app: blog, app: notes]", "app/notes", "no room for Deployment notes/notes: memory (needs 4.00 GiB, 1.52 GiB free)"),
+        ("[node: small, app: blog, app: notes]", "app/notes", "no capacity for Deployment notes/notes: memory (needs 4.00 GiB, 1.52 GiB free)"),
         ("[node: small, {app: notes, to: protected}, node: strong, app: notes]", "node/strong", "strong has data of notes"),
         ("[node: small, app: encoder, node: strong]", "app/encoder", "needs the labels or devices of strong, where Talos does not run yet"),
-        ("[node: server, app: blog]", "node/server", "K3s would end with server, and still has blog"),
-        ("[node: server, node: small]", "node/small", "K3s has ended"),
-        ("[node: small, node: strong, app: blog]", "node/strong", "K3s (server) has no room for"),
+        ("[node: server, app: blog]", "node/server", "removing server would decommission K3s, which still has blog"),
+        ("[node: server, node: small]", "node/small", "K3s is decommissioned"),
+        ("[node: small, node: strong, app: blog]", "node/strong", "K3s (server) has no capacity for"),
     ],
 )
 def test_first_point_at_which_a_written_order_stops_is_named(tmp_path, rows, subject, why):
@@ -210,7 +210,7 @@ def test_app_selects_the_role_that_a_machine_has_on_talos(tmp_path, operator, wo
 
 def test_init_names_each_app_that_finds_no_place(tmp_path):
     said = Planned(tmp_path, *THREE, App("blog"), App("whale", 100), App("mammoth", 100), all_at_once=True).obstacles
-    assert ("stops at app/mammoth and app/whale: " in said, said.count("has no room")) == (True, 1)
+    assert ("stops at app/mammoth and app/whale: " in said, said.count("has no capacity")) == (True, 1)
 
 
 def test_app_with_data_that_no_phase_commits_is_named(tmp_path):
@@ -224,11 +224,11 @@ def test_machine_that_is_not_ready_is_neither_first_nor_room(tmp_path):
     planned = Planned(tmp_path / "free", THREE[0], silent, THREE[2], App("blog", 4))
     assert (planned.order[0], "small is not Ready" in planned.proof().message) == ("strong", True)
     planned = Planned(tmp_path / "full", replace(THREE[0], memory=2), silent, THREE[2], App("blog", 4))
-    assert "has no room for Deployment blog" in planned.rewrite("[node: strong, app: blog]").proof().message
+    assert "has no capacity for Deployment blog" in planned.rewrite("[node: strong, app: blog]").proof().message
 
 
 def test_large_apps_start_first_if_everything_moves_at_once_and_init_names_what_cannot_fit(tmp_path):
     apps = [App(f"app{n}", memory) for n, memory in enumerate((2, 2, 2, 5, 5))]
     assert Planned(tmp_path / "fits", *THREE, *apps, all_at_once=True).proof().verdict == "ok"
     said = Planned(tmp_path / "full", *THREE, *apps, App("more", 3), all_at_once=True).obstacles
-    assert ("No order was found" in said, "move everything at once" in said) == (True, False)
+    assert ("No order was found" in said, "switch to an all-at-once" in said) == (True, False)

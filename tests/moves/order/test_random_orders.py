@@ -83,7 +83,7 @@ def test_proposed_order_has_room_and_keeps_the_rules_or_names_an_obstacle(first_
         machines, apps = random_home(seed)
         planned = Planned(tmp_path / str(seed), *machines.values(), *apps.values())
         assert planned.proof().passes != bool(planned.obstacles), seed
-        if planned.proof().passes and "as large as their claims" not in planned.proof().message:
+        if planned.proof().passes and "as large as their PVCs request" not in planned.proof().message:
             assert_order_works(planned, machines, apps)
             with_several_machines += any(phase.name.endswith("machines") for phase in planned.plan.phases)
     assert with_several_machines >= 5

@@ -22,7 +22,7 @@ ON_TALOS = [
         ("10.96.0.7:80", ["Service mqtt/server"]),
         ("10.244.0.7:1883", ["Service mqtt/server"]),
         ("10.244.0.7:9000", ["port 9000 of Pod mqtt/server-0"]),
-        ("192.0.2.1:6443", ["the API server of Talos"]),
+        ("192.0.2.1:6443", ["the API server on Talos"]),
         ("192.0.2.5:25", ["192.0.2.5:25"]),
         ("10.96.0.8:5432", []),
         ("127.0.0.1:27017", []),
@@ -30,4 +30,4 @@ ON_TALOS = [
 )
 def test_call_is_named_as_the_owner_knows_it(call, names):
     context = TwoClusters([], ON_TALOS).context(AppInventory((), (), (), (), "", ""))
-    assert calls_outside(context, "pm-try-wiki", [call], {"192.0.2.1:6443": "the API server of Talos"}) == names
+    assert calls_outside(context, "pm-try-wiki", [call], {"192.0.2.1:6443": "the API server on Talos"}) == names

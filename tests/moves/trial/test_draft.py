@@ -65,7 +65,7 @@ def test_pod_has_no_account_priority_device_or_port_of_its_node_but_pulls_with_t
 
 def test_rights_and_other_name_servers_are_needs():
     draft = draft_of(with_container({"dnsPolicy": "None"}), owned=("RoleBinding/wiki/reader",))
-    assert draft.needs == ("the rights of RoleBinding reader", "the name servers of its `dnsPolicy`")
+    assert draft.needs == ("the permissions of RoleBinding reader", "the DNS servers of its `dnsPolicy`")
 
 
 def test_token_of_an_account_is_not_copied():
@@ -102,7 +102,7 @@ def test_full_name_of_a_pod_leads_to_that_pod_in_the_trial():
 def test_claim_for_one_pod_starts_empty():
     taken = manifest("PersistentVolumeClaim/wiki/data", {"accessModes": ["ReadWriteOncePod"]})
     draft = draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_both=[taken], volumes=(DATA,))
-    assert (draft.copies, draft.empty) == ([], ("Claim data was empty, because only one Pod can mount it",))
+    assert (draft.copies, draft.empty) == ([], ("PVC data was empty, because only one Pod can mount it",))
 
 
 @pytest.mark.parametrize(
@@ -163,7 +163,7 @@ def test_policy_of_the_cluster_may_allow_only_dns():
         return [manifest(f"{POLICIES_OF_A_CLUSTER[0]}//all", {"endpointSelector": {}, "egress": [{"toPorts": [{"ports": [{"port": port}]}]}]})]
 
     assert draft_of(with_container(), on_talos=allowing("53")).pods
-    with pytest.raises(Blocked, match="CiliumClusterwideNetworkPolicy all allows connections out"):
+    with pytest.raises(Blocked, match="CiliumClusterwideNetworkPolicy all allows outgoing connections"):
         draft_of(with_container(), on_talos=allowing("443"))
 
 

@@ -17,7 +17,7 @@ from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest
 from tests.support.two_clusters import TwoClusters
 
-ISOLATION = Isolation({"192.0.2.1:6443": "the API server of K3s"}, "10.96.0.10:53", {"k8s-app": "kube-dns"})
+ISOLATION = Isolation({"192.0.2.1:6443": "the K3s API server"}, "10.96.0.10:53", {"k8s-app": "kube-dns"})
 
 
 def test_probe_holds_back_even_the_init_containers_of_the_app():

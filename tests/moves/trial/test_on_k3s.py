@@ -85,5 +85,5 @@ def test_rejected_call_can_explain_a_failure(was_rejected, outcome):
 
 
 def test_result_remembers_that_an_app_passed_without_its_data():
-    result = verdict(Sighting(20, 20, empty=["Claim data was empty"], is_on_k3s=True), 300)
+    result = verdict(Sighting(20, 20, empty=["PVC data was empty"], is_on_k3s=True), 300)
     assert (result.outcome, result.lacked_mounts) == ("passed", True)

@@ -18,7 +18,7 @@ def answering(status, of_route=200, of_pod=200):
     ("seen", "outcome"),
     [
         (Sighting(15, 10, answers=answering(200)), "passed"),
-        (Sighting(15, 10, answers=answering(200), empty=["Claim data was empty"]), "passed"),
+        (Sighting(15, 10, answers=answering(200), empty=["PVC data was empty"]), "passed"),
         (Sighting(15, 10, answers=answering(200, of_route=302)), "passed"),
         (Sighting(15, 10, answers=answering(200), calls=["192.0.2.5:25"]), "passed"),
         (Sighting(15, 10, answers=answering(200), needs=["Service auth/login"]), "passed"),
@@ -28,7 +28,7 @@ def answering(status, of_route=200, of_pod=200):
         (Sighting(15, 10, answers=answering(200), cut_off="Deployment wiki would not reach CoreDNS"), "inconclusive"),
         (Sighting(15, 10, answers=answering(400)), "failed"),
         (Sighting(15, 10, answers=answering(400, of_route=302)), "failed"),
-        (Sighting(15, 10, answers=answering(302), empty=["Claim data was empty"]), "inconclusive"),
+        (Sighting(15, 10, answers=answering(302), empty=["PVC data was empty"]), "inconclusive"),
         (Sighting(300, 290, answers=answering(0)), "failed"),
         (Sighting(300, 290, unready=HANGS), "failed"),
         (Sighting(40, 1, unready=HANGS, is_hopeless=True), "failed"),

@@ -237,7 +237,7 @@ def test_phases_return_after_a_kill_between_the_renames(owner):
 def test_new_vm_is_one_line_and_joins_with_the_first_machine(owner, role):
     answer(owner.folder)
     line = f"  loft: {{ vm: 114, becomes: {role}, new: {{ host: pve, ip: 192.0.2.14, cpu: 4, memory: 8192 }} }}\n"
-    owner.edit(MIGRATION, "their conversion\n", f"their conversion\n{line}")
+    owner.edit(MIGRATION, "which they are converted\n", f"which they are converted\n{line}")
     plan = owner.replan(BEFORE)
     bootstrap = next(phase for phase in plan.phases if phase.name.endswith("bootstrap-talos"))
     assert [item.subject for row in bootstrap.items for item in row if item.to == "joined"] == [first_machine(plan), "node/loft"]

@@ -24,9 +24,7 @@ from tests.support.uploaded_cluster import upload
 SAMPLE_SIZE = 2
 _PASSED_ON = re.compile(r"/(nodes|pods|services)/[^/]+/(proxy|log|exec|attach|portforward)\b")
 #: The refusals of a task that needs Talos or its storage.
-_TOO_EARLY = re.compile(
-    r"the target does not exist yet|no context is set for the target|Talos has no StorageClass|its volumes on Talos are not known"
-)
+_TOO_EARLY = re.compile(r"Talos does not exist yet|no context is set for Talos|Talos has no StorageClass|its volumes on Talos are not known")
 _numbers = count(1)
 
 
@@ -127,7 +125,7 @@ def test_lists_of_a_loaded_cluster_have_no_field_that_a_real_server_omits(load, 
                 assert item.get("kind") == real_item.get("kind")
 
 
-@pytest.mark.parametrize(("field", "proposed"), [("instances", "stop: {Server.example.org: {spec.instances: 0}}"), ("label", "no number of Pods")])
+@pytest.mark.parametrize(("field", "proposed"), [("instances", "stop: {Server.example.org: {spec.instances: 0}}"), ("label", "no replica count")])
 def test_stop_of_an_operator_is_tried_against_its_schema(load, serve, field, proposed):  # noqa: F811 - the fixture
     server = manifest("Server.example.org/shop/shop", {})
     home = load("three-machines", manifest("Namespace//shop"), server)

@@ -52,7 +52,7 @@ def test_file_of_age_opens_through_a_header_that_age_accepts(age, monkeypatch, o
 
 def test_file_of_age_is_refused_with_another_passphrase(age):
     with pytest.raises(pyrage.DecryptError):
-        age_passphrase.decrypt(age(CONTENT, "--passphrase"), ["another passphrase"])
+        age_passphrase.decrypt(age(CONTENT, "--passphrase"), ["a different passphrase"])
 
 
 def test_age_opens_a_backup_file(age):

@@ -182,12 +182,12 @@ def test_folder_of_the_operator_is_no_place_for_volumes(tmp_path: Path) -> None:
 
 
 def test_empty_and_unchanged_volumes_are_exported(home):
-    assert home.export("first").message == "0 files and folders are equal"
+    assert home.export("first").message == "0 files and directories are equal"
     assert home.exports.sizes()[0]["bytes"] == 0
     (home.files / "notes.db").write_bytes(b"x" * 33)
     home.export("first")
     result = home.export("last")
-    assert (result.message, result.values["bytes"]) == ("1 files and folders are equal", 33)
+    assert (result.message, result.values["bytes"]) == ("1 files and directories are equal", 33)
 
 
 def test_owner_and_mode_of_the_volume_itself_are_restored(home):

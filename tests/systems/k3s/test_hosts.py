@@ -70,7 +70,7 @@ class Machine:
     def __call__(self, argv: Sequence[str], timeout: float, stdin: str = "") -> CommandResult:
         self.commands.append(argv)
         if self.code is not None:
-            return CommandResult(self.code, "", "the reason")
+            return CommandResult(self.code, "", "reason")
         line = argv[-1]
         for folder in ("/var/lib", "/etc/rancher", "/run/systemd"):
             line = (
@@ -195,7 +195,7 @@ def test_snapshot_of_another_server_is_not_read_here(machine: Machine) -> None:
 
 
 def test_copies_need_a_folder_in_the_plan() -> None:
-    with pytest.raises(Blocked, match="no folder for etcd snapshots"):
+    with pytest.raises(Blocked, match="no directory for etcd snapshots"):
         list(SnapshotCopies(None))
 
 
@@ -228,7 +228,7 @@ def test_host_key_is_always_verified(machine: Machine) -> None:
 @pytest.mark.parametrize("code", [255, 124, -9])
 def test_outcome_is_unknown_without_a_connection(machine: Machine, code: int) -> None:
     machine.code = code
-    with pytest.raises(NoReply, match="the reason"):
+    with pytest.raises(NoReply, match="reason"):
         machine.hosts().send(JOIN, Observation(None), "9.1#1")
     with pytest.raises(Unreachable, match="cannot be reached"):
         machine.hosts().read(DATABASE)

@@ -70,7 +70,7 @@ def test_arguments_win_over_the_configuration_and_that_over_the_environment(argu
         ("", {ENVIRONMENT: f"K3S_URL={FIRST}", f"{CONFIG}.d/server.yaml": f"server: {FIRST}"}, "", ""),
         ("", {f"{CONFIG}.d/zz-portkey-migrate.yaml": f"server: {FIRST}"}, "", ""),
         ("", {f"{CONFIG}.d/zzz.yaml": f"server: {FIRST}"}, "", f"{CONFIG}.d/zzz.yaml"),
-        ("--server ${URL}", {ENVIRONMENT: f"URL={FIRST}"}, "", "a variable in ExecStart of k3s.service"),
+        ("--server ${URL}", {ENVIRONMENT: f"URL={FIRST}"}, "", "an environment variable in ExecStart of k3s.service"),
     ],
 )
 def test_server_that_cannot_be_replaced_is_noticed(arguments, files, argument, fixed):

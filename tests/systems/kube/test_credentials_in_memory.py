@@ -176,7 +176,7 @@ def test_token_file_that_others_can_read_is_not_read_again(server: Server, tmp_p
     clock.sleep(61)
     assert client.call("GET", "/", timeout=5).ok
     clock.sleep(6 * 60)
-    with pytest.raises(RequestFailed, match="other users of this machine can read it"):
+    with pytest.raises(RequestFailed, match="other users of this computer can read it"):
         client.call("GET", "/", timeout=5)
     client.close()
 

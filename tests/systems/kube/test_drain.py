@@ -195,5 +195,6 @@ def test_message_names_the_apps_that_can_wait_for_room() -> None:
     message = messages.restarting(["jellyfin", "zot"], slow=("jellyfin",))
     assert message.title == "2 apps restart, one after the other"
     assert (
-        message.text == "Not available for a moment, usually for less than a minute: jellyfin, zot. Perhaps until another machine has room: jellyfin."
+        message.text == "Not available for a moment, usually for less than a minute: jellyfin, zot. "
+        "These may stay unavailable until another node has capacity: jellyfin."
     )

@@ -66,7 +66,7 @@ def test_export_does_not_blame_the_role_for_a_kind_that_fails(api):
     """All apps are down by then, and one of them may have served the kind."""
     serve_cluster(api)
     api.on("GET", "/apis/monitoring.coreos.com/v1/podmonitors", error_reply(500, "InternalError", "conversion webhook failed"))
-    with pytest.raises(SendRefused, match="Start the program that serves") as refused:
+    with pytest.raises(SendRefused, match="Start the component that serves") as refused:
         export(api.kube())
     assert "migrate roles" not in str(refused.value)
 
@@ -91,7 +91,7 @@ def test_objects_are_read_as_before_and_nobody_is_asked(api: Api) -> None:
 
 def test_nothing_can_be_changed(api: Api) -> None:
     kube = exported(api)
-    with pytest.raises(Unreachable, match="K3s has ended") as refused:
+    with pytest.raises(Unreachable, match="K3s is decommissioned") as refused:
         kube.send(Change(SECRET, {}, None), Observation(MINE), "1.1#1")
     assert refused.value.hint.command == "migrate rollback all"
     assert api.requests == []

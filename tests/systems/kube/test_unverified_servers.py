@@ -138,7 +138,7 @@ def test_kubeconfig_that_others_can_read_is_rejected(tmp_path: Path, mode: int) 
         source_context = target_context = "a"
         kubeconfig = str(link)
 
-    with pytest.raises(Usage, match="other users of this machine can read it") as caught:
+    with pytest.raises(Usage, match="other users of this computer can read it") as caught:
         load_settings("two-apps", Options(), environ={"HOME": str(tmp_path)}).contexts()
     assert caught.value.hint == f"chmod 600 {link}"
     real.chmod(0o600)

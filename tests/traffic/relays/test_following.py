@@ -79,7 +79,7 @@ def test_counts_of_both_entrances_are_added(context):
     assert context.clock.at == PAUSE
 
 
-@pytest.mark.parametrize(("status", "why"), [(200, "migrate refresh"), (501, "no Lua"), (403, "cannot be asked (403)"), (None, "is silent")])
+@pytest.mark.parametrize(("status", "why"), [(200, "migrate refresh"), (501, "no Lua"), (403, "cannot be queried (403)"), (None, "is silent")])
 def test_an_entrance_that_does_not_say_leads_back_for_the_whole_wait_and_is_not_counted_as_zero(context, status, why):
     def proxy(**_):
         if status is None:

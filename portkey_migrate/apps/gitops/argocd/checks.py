@@ -21,7 +21,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.findings import judged
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
-from portkey_migrate.core.model import AppInventory, Ref, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, value_at
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
@@ -114,7 +114,7 @@ def _sets_tolerate(context: Context) -> CheckResult:
         elif tolerates_pause(owner, application_name):
             tolerated.append(f"{side}: ApplicationSet {name} does not revert a pause")
         else:
-            reverting.append(f"ApplicationSet {name} on the {side} reverts a sync pause within 40 ms")
+            reverting.append(f"ApplicationSet {name} on {CLUSTERS[side]} reverts a sync pause within 40 ms")
             fixes.append(_COMMIT if value_at(owner, "spec.ignoreApplicationDifferences") is None else _COMMIT_TO_LIST)
     values = {"value": len(reverting), "threshold": 0, "cluster": "both"}
     if reverting:
@@ -174,10 +174,12 @@ def gitops_stays_paused(context: Context) -> CheckResult:
     for side, name in paused:
         application = _applications(context, side)[name]
         if application is None and not context.rolling_back:  # what was deleted cannot start the app again
-            return block(f"Application {name} does not exist on the {side} any more", cluster=side)
+            return block(f"Application {name} does not exist on {CLUSTERS[side]} any more", cluster=side)
         automated = value_at(application, AUTOMATED)
         if automated is not None:
-            return block(f"the sync pause of Application {name} on the {side} was reverted", _COMMIT, value=automated, threshold=None, cluster=side)
+            return block(
+                f"the sync pause of Application {name} on {CLUSTERS[side]} was reverted", _COMMIT, value=automated, threshold=None, cluster=side
+            )
         context.observations.setdefault(f"paused since:{side}/{name}", began)
     since = max(value for key, value in context.observations.items() if key.startswith("paused since:"))
     seconds = began - since

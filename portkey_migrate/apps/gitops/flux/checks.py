@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import Fields, Ref, contains, value_at
+from portkey_migrate.core.model import CLUSTERS, Fields, Ref, contains, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
@@ -68,7 +68,9 @@ def flux_stays_paused(context: Context) -> CheckResult:
             if found is None and (context.rolling_back or name not in names or not inventory.moves_alone):
                 continue  # what was deleted, or has not come to Talos yet, cannot start the app
             if value_at(found, SUSPEND) is not True:
-                return block(f"{kind} {short} on the {side} is not suspended any more", value=value_at(found, SUSPEND), threshold=True, cluster=side)
+                return block(
+                    f"{kind} {short} on {CLUSTERS[side]} is not suspended any more", value=value_at(found, SUSPEND), threshold=True, cluster=side
+                )
             if step is not None and step.before is not None and step.before[SUSPEND] is False:
                 # Without the line in Git, the field does not exist.
                 fix = FileEdit(f"commit: remove `suspend: false` from {kind} {short}")

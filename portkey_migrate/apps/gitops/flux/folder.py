@@ -161,7 +161,7 @@ class FluxFolder:
         assignment = self._assignment
         acting = [key for key in kustomization.kept if key in assignment.places and (key.kind == RELEASE or assignment.is_essential(key))]
         if any(assignment.places[key].assignment == "unassigned" for key in acting if key not in kustomization.applied):
-            return "left out, because it deploys a workload, claim or route of no app"
+            return "left out, because it deploys a workload, PVC or route that is in no app"
         apps = {name for key in (kustomization.key, *acting) for name in kustomization.among.apps_of(key)}
         return "left out until its apps are committed" if apps.intersection(self._request.waiting) else ""
 

@@ -19,6 +19,7 @@ from tests.e2e.site.waiting import Repeated, wait_for
 ADDRESS, INGRESS, INGRESS_OF_TALOS = "192.168.1.200", "192.168.1.202", "192.168.1.220"
 URL, BY_NAME = f"http://{ADDRESS}:8000/", "http://hub.home.arpa/"
 TASK = "task move-ingress-address"
+DNS_CHANGE = re.compile("change (the|these) DNS record")
 
 
 @pytest.fixture
@@ -98,7 +99,7 @@ def move_the_app(case, guest):
     output, held_by = case.migrate("advance app hub --to protected -y", status=None), holders(case)
     case.source.kubectl("delete", "service", "late", "--namespace=default")
     assert (f"default/late still has {ADDRESS} on K3s" in output, held_by) == (True, ["attic"]), "address-is-free has to wait"
-    assert "change in DNS" not in case.migrate("advance app hub --to protected -y")
+    assert not DNS_CHANGE.search(case.migrate("advance app hub --to protected -y"))
     assert_served_by(case, "cellar", guest)
     assert [dns_target(cluster) for cluster in case.clusters] == [ADDRESS, None]
     case.migrate("advance app hub -y")
@@ -134,7 +135,7 @@ def move_the_ingress(case, guest):
 def return_both(case, guest):
     rollback = f"rollback app hub -y --confirm {PLAN_NAME}"
     case.kill_after(rollback, "undo-take-service-address:")
-    assert "change in DNS" not in case.migrate(rollback)
+    assert not DNS_CHANGE.search(case.migrate(rollback))
     assert case.served_by(BY_NAME) == "attic"
     assert f"migrate rollback {TASK}" in case.migrate(f"{rollback} --to planned", status=None)
     with ingress_moves(case):

@@ -153,8 +153,8 @@ def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
     assert on_talos in case.migrate("advance app dnsmasq --to committed -y")
     assert "out of date" not in case.migrate("guard")
     output = case.migrate("rollback app dnsmasq", answer=agree)
-    assert "resolve no name in the downtime" in output
-    assert " given up" not in output
+    assert "cannot resolve names during the downtime" in output
+    assert "turned away" not in output
     spec = service(case.source, services[1])["spec"]
     assert spec["ports"] == own_ports
     assert spec["externalTrafficPolicy"] == "Local"
@@ -189,7 +189,7 @@ def guard_with_a_silent_resolver(case):
         text = " ".join(guard.stdout.read().split())
     print(f"== first line after {silence:.0f} of {time.time() - began:.0f} s: {title}{text}")  # noqa: T201 - pytest shows it
     assert guard.returncode == 9
-    assert title == "Names no longer resolve since the move of adfree.\n"
+    assert title == "DNS names no longer resolve since the move of adfree.\n"
     assert f"{K3S} answers no DNS query" in text
     case.migrate("guard")
 
@@ -218,7 +218,7 @@ def test_dns_server_with_a_web_page_is_not_the_first_app_and_guard_notices_a_los
     hosts = case.site.computer.folder / "hosts"
     hosts.write_text(hosts.read_text().replace("notes.home.arpa", "gone.home.arpa"))
     wait_for("the end of the name", lambda: case.served_by("http://notes.home.arpa/") is None)
-    assert "no longer gives an address for notes.home.arpa" in case.migrate("guard", status=None)
+    assert "no longer returns an IP address for notes.home.arpa" in case.migrate("guard", status=None)
     case.site.set_address("notes.home.arpa", K3S)
 
     case.migrate("rollback app adfree -y")

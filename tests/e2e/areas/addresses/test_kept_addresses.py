@@ -59,5 +59,5 @@ def test_ingress_dns_and_an_external_ip_share_the_address_of_the_machine(start_t
 def test_only_the_ingress_gets_the_address_that_it_had_from_a_pool(start_talos):
     talos = start_talos("192.168.1.200")
     wait_for_ntfy("192.168.1.200")
-    (other,) = wait_for("another address", lambda: addresses_of(talos.get("/api/v1/namespaces/dnsmasq/services/dns-udp")))
+    (other,) = wait_for("another IP address", lambda: addresses_of(talos.get("/api/v1/namespaces/dnsmasq/services/dns-udp")))
     assert "192.168.1.241" <= other <= "192.168.1.250"

@@ -83,8 +83,8 @@ def move_and_return_while_the_nas_is_off(case):
 def finish(case):
     do(case, "advance app music --to prepared")  # only then does Talos have its route
     case.site.set_addresses(OF_APPS, case.target.machine.address)
-    assert any("an address that ends with K3s" in (output := do(case, "advance", status=None)) for _ in range(20))
-    assert [name for name in OF_THE_NAS if f"change in DNS {name}" not in output] == []
+    assert any("an IP address that is lost when K3s" in (output := do(case, "advance", status=None)) for _ in range(20))
+    assert [name for name in OF_THE_NAS if f"change the DNS record of {name}" not in output] == []
     assert unserved(*case.clusters) == []
     case.site.set_addresses(OF_THE_NAS, case.target.machine.address)
     assert any("to end the migration: migrate finish" in do(case, "advance") for _ in range(5))

@@ -42,7 +42,7 @@ def test_private_service_stays_private(case):
     opened = set()
     watcher = Repeated(lambda: opened.update(open_services(case)), 0.5)
     try:
-        assert "no address from tailscale" in case.migrate("advance app beacon --to protected -y")
+        assert "no IP address from tailscale" in case.migrate("advance app beacon --to protected -y")
         assert PRIVATE.items() < case.target.get(PATH)["spec"].items()
         case.migrate("rollback app beacon -y")
     finally:

@@ -73,7 +73,7 @@ def renew(case, cluster):
 
 def install_the_platform(case):
     case.init()
-    assert "no Traefik of Talos continues the resolver le" in case.do(f"advance {TASK}", status=None), "traefik-certificates-can-move has to block"
+    assert "no Traefik on Talos takes over the resolver le" in case.do(f"advance {TASK}", status=None), "traefik-certificates-can-move has to block"
     case.do("advance task copy-platform")
 
 
@@ -91,7 +91,7 @@ def test_app_with_the_http_challenge_moves_and_no_certificate_is_ordered(pebble,
     install_the_platform(case)
     case.use_printed_roles()
     screens = [case.do(f"advance {TASK}")]
-    assert ("serves 1 certificate of K3s" in screens[0], certificate_of(case.target)) == (True, first)
+    assert ("serves 1 certificate from K3s" in screens[0], certificate_of(case.target)) == (True, first)
     screens.append(case.migrate("advance app shop --to protected -y"))
     assert (case.served_by(URL), certificate_of(case.target), pebble.orders()) == ("loft", first, 1)
 

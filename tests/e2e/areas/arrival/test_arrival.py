@@ -127,7 +127,7 @@ def test_apps_arrive_as_they_ran(case):
     wait_for_run(source, first)
 
     case.migrate("advance app budget --to protected -y")
-    assert "a newer build than K3s runs: ghcr.io/home/web:1" in case.migrate("advance app digest --to protected", answer=lambda _: "y")
+    assert "a newer image than K3s runs: ghcr.io/home/web:1" in case.migrate("advance app digest --to protected", answer=lambda _: "y")
     assert [case.served_by(f"http://{app}.home.arpa/") for app in APPS] == ["cellar", "cellar"]
     assert case.faults() == []
     case.stop_users()

@@ -81,7 +81,7 @@ def test_each_refusal_ends_with_its_remedy(home, repositories):
     proxies.write_text("10.42.0.0/16 10.44.0.0/16")
     assert re.search(r"talos-kernel-suffices.* CronJob tunnel .* SYS_MODULE", printed)
     assert re.search(r"copies-are-valid.* Ingress/meter/meter: .*ingressClassName", printed)
-    assert re.search(r"images-outlive-k3s.* takes meter:1 from the disk of K3s", printed)
+    assert re.search(r"images-outlive-k3s.* takes meter:1 from the disk of a K3s", printed)
     removal = [{"op": "remove", "path": "/spec/jobTemplate/spec/template/spec/containers/0/securityContext/capabilities"}]
     k3s.kubectl("patch", "--namespace=tunnel", "cronjob/tunnel", "--type=json", f"--patch={json.dumps(removal)}")
     k3s.kubectl("annotate", "--namespace=meter", "ingress/meter", "kubernetes.io/ingress.class-")

@@ -140,7 +140,7 @@ def test_git_gets_the_printed_lines(case, flux):
     wait_for("the commit on K3s", lambda: is_applied(case.source, "heating") == revision)
     case.start_users()
     assert node_and_offsets() == ("attic", OFFSETS)
-    assert "if Flux creates it anew" in case.migrate("advance app heating --to protected -y")
+    assert "if Flux recreates it" in case.migrate("advance app heating --to protected -y")
     case.migrate("advance app heating --to committed -y")
     assert is_applied(case.target, "heating") == revision
     assert node_and_offsets() == ("cellar", OFFSETS)

@@ -180,8 +180,8 @@ def test_app_that_has_started_only_on_talos_is_not_said_to_have_a_newer_build(ca
 
     said = case.migrate("rollback app world", answer=lambda _: "y")
 
-    assert "newer build" not in said
-    assert "older build" not in said
+    assert "newer image" not in said
+    assert "older image" not in said
     assert case.reports.apps()["world"]["state"] == "prepared"
 
 
@@ -219,7 +219,7 @@ def test_newer_build_outlasts_a_restart_a_second_move_and_the_owners_manifest(ca
 
     case.migrate("advance app notes --to protected -y")
     assert builds_of_notes(case.target) == [newer]
-    assert "newer build" not in case.migrate("rollback app notes -y")
+    assert "newer image" not in case.migrate("rollback app notes -y")
     apply_as_helm_does(case.source, REBUILT_MANIFEST)
     wait_for("the build that the tag names now", lambda: builds_of_notes(case.source) == [newest])
 

@@ -85,7 +85,7 @@ def test_cache_is_counted_in_the_question_and_comes_back_as_data(case):
     assert [send(case, JOBS, command) for command in ("MSET a 1 b 2", "SAVE")] == ["+OK", "+OK"]
     assert "StatefulSet basket/valkey" in json.dumps(case.json("preflight app jobs"))  # only its Secret names this Redis
     said = case.migrate("advance app jobs --to protected", answer=lambda _: "y")
-    assert "Lost as a cache, by the plan: 2 keys of jobs/redis." in said
+    assert "Lost, because the plan marks it as a cache: 2 keys of jobs/redis." in said
     assert "jobs/redis:/data" not in said
 
     case.edit("apps.yaml", {"apps": {"jobs": {"in-memory": {"redis": "data"}}}})

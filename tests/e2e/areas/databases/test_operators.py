@@ -83,7 +83,7 @@ def test_cloudnative_pg_moves_and_comes_back_by_replication(case):
     assert [policies(case.target)[f"orders-db-{n}"] for n in (1, 2)] == ["Retain", "Retain"]
 
     in_primary(case.target, "truncate", "--size=1T", HOLE)
-    assert "a new volume on the source has" in case.migrate("rollback app orders -y", status=7)
+    assert "a new volume on K3s has" in case.migrate("rollback app orders -y", status=7)
     assert (case.served_by(ORDERS), volume(case.source)) == ("cellar", first_volume)
     in_primary(case.target, "rm", HOLE)
 

@@ -76,7 +76,7 @@ def assert_that_preflight_names_what_talos_would_lack(home, host):
     host.disks[0].size = 6 * hardware.GIB
     host.find_disks()
     refusal = home.migrate("preflight", status=3)
-    for words in ("empty mounts /etc/hostname", "RegistryAuthConfig named registry.example", "room for 0 GiB on shed"):
+    for words in ("empty mounts /etc/hostname", "RegistryAuthConfig named registry.example", "disk space for 0 GiB on shed"):
         assert words in refusal
 
     home.source.patch(deployment, {"spec": {"paused": None, "template": {"spec": {"volumes": volumes}}}})
@@ -122,7 +122,7 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     home.do("advance --once")
 
     refusal = home.do("advance --once", status=3)
-    assert "would not reach Talos: claim unchanged/archive" in refusal
+    assert "would not reach Talos: PVC unchanged/archive" in refusal
     assert "went down" not in refusal
     home.edit("migration.yaml", {"leave-behind": {"claims": ["unchanged/archive"]}})
 
@@ -161,7 +161,7 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     assert home.faults() == []
 
     report = " ".join((home.folder / "state/closing-report.md").read_text().split())
-    for warning in ("No second copy of Talos", "no current backup by VolSync"):
+    for warning in ("No second copy of the Talos secrets", "no current backup by VolSync"):
         assert (warning in ending, warning in report) == (True, True)
     assert "none was changed" in home.migrate("talos")
     assert_that_the_owner_can_go_on_without_migrate(home, machine, spare_machine)

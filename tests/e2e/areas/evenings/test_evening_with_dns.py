@@ -93,13 +93,13 @@ def test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_l
         client.is_busy = True
     assert "machine-reaches-what-talos-needs" in home.do("advance --once", status=3)  # the forwarder has failed with dnsmasq
     question = home.question_with("All apps stop now")
-    assert f"The move asks {FORWARDER}, which must not forward to dnsmasq" in question
+    assert f"The move queries {FORWARDER}, which must not forward to dnsmasq" in question
     assert "No DNS record of a route has to change" in question
     home.edit("migration.yaml", {"target": {"machines": {"nameserver": COMPUTER}}})
 
     talos = home.talos[machine.name]
     talos.finds_installer = lambda: talos.documents()[0]["machine"]["install"]["image"] == INSTALLER
-    assert "maintenance again" in home.do("advance --once", status=7)
+    assert "maintenance mode again" in home.do("advance --once", status=7)
     assert (machine.var / "lib/rancher").exists()
     home.edit("migration.yaml", {"target": {"machines": {"installer": INSTALLER}}})
     assert "gets a new configuration" in home.do("advance --once")
@@ -108,7 +108,7 @@ def test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_l
     home.do("finish")
 
     assert name_server_of(talos) == COMPUTER
-    assert not any("Change in DNS" in question for question in home.questions)
+    assert not any("Change these DNS" in question for question in home.questions)
     for client in apps.clients.values():
         assert socket.gethostbyname(client.host) == machine.address
         apps.check_writes(client, "on Talos")

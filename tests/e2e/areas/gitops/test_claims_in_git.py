@@ -107,7 +107,7 @@ def test_no_controller_destroys_a_copied_claim(case):
     case.init(notes={"volumes": {"notes/larger": {"size": "2Gi"}}})
     prepared = case.migrate("advance app notes --to prepared -y")
     assert "claims-fit-their-definitions" in prepared
-    assert set(re.findall(r"Flux will not update claim notes/(\S+)", prepared)) == {"notes", "by-hand", "larger"}
+    assert set(re.findall(r"Flux will not update PVC notes/(\S+)", prepared)) == {"notes", "by-hand", "larger"}
     assert policies(talos) == dict.fromkeys(IN_GIT, "Retain")
     case.migrate("rollback app notes --to planned -y")
     wait_for("the end of the copies", lambda: not policies(talos))
@@ -139,7 +139,7 @@ def test_no_controller_destroys_a_copied_claim(case):
 
     case.site.set_addresses({"notes.home.arpa"}, talos.machine.address)
     talos.request("DELETE", f"{CLAIMS}/larger")
-    assert "Talos, retained volume" in case.migrate(f"finish -o wide --confirm {PLAN_NAME}")
+    assert "Talos, retained PV" in case.migrate(f"finish -o wide --confirm {PLAN_NAME}")
     assert policies(talos) == dict.fromkeys(IN_GIT, "Delete") | {"larger": "Retain"}
 
 
@@ -187,7 +187,7 @@ def chart_of_ledger(case):
 @in_home("git", class_of_k3s, chart_of_ledger)
 @pytest.mark.usefixtures("removes_class_from_talos")
 def test_claim_of_a_chart_is_refused_until_its_copy_can_be_equal(case):
-    assert re.findall(r"could not apply claim (\S+)", case.migrate("advance app ledger -y", status=3))[-1:] == ["ledger/ledger"]
+    assert re.findall(r"could not apply PVC (\S+)", case.migrate("advance app ledger -y", status=3))[-1:] == ["ledger/ledger"]
     assert not policies(case.target, "ledger")
 
     case.target.kubectl("apply", "--filename=-", stdin=TWO_COPIES)

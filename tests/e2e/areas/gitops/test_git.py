@@ -86,7 +86,7 @@ def test_one_kustomization_for_the_whole_repository(case, flux):
 
     flux.git.commit(written_files(case) | {"greeting.yaml": GREETING.replace("text:", "'not a key':")})
     refusal = case.migrate("advance task git-takes-over -y", status=BLOCKED)
-    assert all(words in refusal for words in ("git-deploys-the-folder", "Flux says", "not a key"))
+    assert all(words in refusal for words in ("git-deploys-the-folder", "Flux reports", "not a key"))
 
     began = time.time()  # Flux gives the image its tag back, and the commit has announced that restart
     flux.git.commit({"greeting.yaml": GREETING % "late"})

@@ -91,7 +91,7 @@ def test_flux_resumes_on_talos_with_the_last_commit(case):
     define_people(case.target)
     for app in ("todo", "photos"):
         case.migrate(f"advance app {app} --to protected -y")
-        assert "its Pods restart once" in json.dumps(case.json(f"plan app {app}"))
+        assert "those Pods restart once" in json.dumps(case.json(f"plan app {app}"))
         assert "stays suspended on Talos" in case.migrate(f"advance app {app} --to committed -y")
         assert not is_applied(case.target)
     case.migrate("advance app board --to protected -y")

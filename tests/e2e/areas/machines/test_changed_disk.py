@@ -25,7 +25,7 @@ def test_failed_installation_gets_an_added_disk_and_k3s_comes_back(home, machine
     talos = home.talos[machine.name]
     talos.finds_installer = lambda: False
     home.do("advance --once")
-    assert "maintenance again" in home.do("advance --once", status=7)
+    assert "maintenance mode again" in home.do("advance --once", status=7)
 
     added = hardware.empty_disk("sdc")
     home.edit("migration.yaml", {"nodes": {machine.name: {"install-disk": added.symlinks[0]}}})

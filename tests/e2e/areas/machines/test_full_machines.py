@@ -91,7 +91,7 @@ def decline_the_waiting_app(home):
 def move_the_other_apps(home):
     close_phase(home, "apps")
     assert [home.served_by(URLS[name]) for name in ("encoder", "notes")] == ["barn", "garage"]
-    assert "no node of K3s can run" in home.do("rollback app encoder", status=BLOCKED)
+    assert "no K3s node can run" in home.do("rollback app encoder", status=BLOCKED)
 
 
 def end_k3s(home):

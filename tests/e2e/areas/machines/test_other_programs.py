@@ -43,6 +43,6 @@ def test_program_beside_k3s_is_named_and_a_service_that_leads_there_blocks(home,
     home.source.kubectl("apply", "--namespace=notes", "--filename=-", stdin=json.dumps(service) + json.dumps(endpoints))
     wait_for("its EndpointSlice", lambda: "files-" in home.source.kubectl("get", "endpointslices", "--namespace=notes"))
     refusal = result(home)
-    assert (refusal["verdict"], "Service notes/files leads to rclone" in refusal["why"]) == ("block", True)
+    assert (refusal["verdict"], "Service notes/files points to rclone" in refusal["why"]) == ("block", True)
     assert home.accept_losses(refusal["fix"]) == [f"node/{machine.name}:other-program"]
     assert result(home)["verdict"] == "warn"

@@ -58,7 +58,7 @@ def message_of(result, verdict):
 
 def test_mistyped_gateway_and_name_server_are_refused(conversion):
     result = conversion(gateway=NOBODY, nameserver=NOBODY).check("machine-reaches-what-talos-needs")
-    assert re.findall(rf"(gateway|name server) {NOBODY}", message_of(result, "block")) == ["gateway", "name server"]
+    assert re.findall(rf"(gateway|DNS server) {NOBODY}", message_of(result, "block")) == ["gateway", "DNS server"]
     assert result.fixes[0].to_copy == f"gateway: {COMPUTER}"
     assert "not tried" not in message_of(conversion().check(CHECK), "ok")
 
@@ -74,7 +74,7 @@ def test_installer_needs_the_name_of_its_registry_or_of_a_mirror(conversion):
         return json.dumps({"kind": "RegistryMirrorConfig", "name": "*", "endpoints": [{"url": f"http://{host}:5000/v2"}], **more})
 
     unknown = f"factory.example/installer:{VERSION}"
-    assert "no address for factory.example (NXDOMAIN)" in message_of(conversion(installer=unknown).check(CHECK), "block")
+    assert "no IP address for factory.example (NXDOMAIN)" in message_of(conversion(installer=unknown).check(CHECK), "block")
     for patch in (mirror(registry.NAME), mirror(COMPUTER), "machine: {env: {https_proxy: 'http://192.168.1.1:3128'}}"):
         assert conversion(patch, installer=unknown).check(CHECK).verdict == "ok"
     assert conversion(mirror("gone.example")).check(CHECK).verdict == "ok"
@@ -104,7 +104,7 @@ def test_file_server_that_is_in_doubt_only_warns(conversion, k3s_host, site):
     site.set_address("films.home.arpa", NAS)
     k3s_host.run("echo 10.10.0.41 films.home.arpa >>/etc/hosts")
     message = message_of(conversion(shares=["films.home.arpa", "gone"]).check(CHECK), "warn")
-    assert f"would lead Talos to {NAS}" in message
+    assert f"would point Talos to {NAS}" in message
     assert "knows the file server gone" in message
 
 
@@ -136,7 +136,7 @@ def test_machine_without_a_time_server_is_refused(conversion, guest):
     assert conversion(closed + patch.replace("ADDRESS", guest.address), edition=0).check(CHECK).verdict == "block"
     assert conversion(closed + patch.replace("ADDRESS", COMPUTER)).check(CHECK).verdict == "ok"
     unknown_name = conversion("{kind: TimeSyncConfig, ntp: {servers: [clock.home.arpa]}}").check(CHECK)
-    assert "has no address for clock.home.arpa" in message_of(unknown_name, "block")
+    assert "has no IP address for clock.home.arpa" in message_of(unknown_name, "block")
     assert "nameserver: ADDRESS" in unknown_name.fix
     assert "time server was not tried" in message_of(conversion(closed + "machine: {time: {disabled: true}}").check(CHECK), "ok")
 
@@ -144,7 +144,7 @@ def test_machine_without_a_time_server_is_refused(conversion, guest):
 def test_firewall_of_the_old_system_is_no_reason_to_refuse(conversion, machine):
     run(*machine.enter, "iptables", "--append", "OUTPUT", "--protocol", "udp", "--jump", "DROP")
     message = message_of(conversion().check(CHECK), "warn")
-    assert re.search(r"name server [^;]*Operation not permitted", message)
+    assert re.search(r"DNS server [^;]*Operation not permitted", message)
 
 
 def test_wifi_card_is_refused_unless_a_cable_leads_into_its_network(conversion, k3s_host, machine):
@@ -152,9 +152,9 @@ def test_wifi_card_is_refused_unless_a_cable_leads_into_its_network(conversion, 
         k3s_host.run(f"mount -t tmpfs cards /sys/class/net && mkdir -p /sys/class/net/{card}/phy80211")
         return conversion().check("network-fits-talos")
 
-    assert "address on the Wi-Fi card eth0" in message_of(with_wifi("eth0"), "block")
+    assert "address on the Wi-Fi interface eth0" in message_of(with_wifi("eth0"), "block")
     machine.add_card("10.10.0.30/24")
-    assert "only the Wi-Fi card eth1" in message_of(with_wifi("eth1"), "block")
+    assert "only the Wi-Fi interface eth1" in message_of(with_wifi("eth1"), "block")
     ip(machine.enter, "address flush dev eth1", "address add 192.168.1.31/24 dev eth1 metric 600")
     result = with_wifi("eth1")
     assert result.passes

@@ -179,7 +179,7 @@ def test_own_configuration_needs_its_secrets(operator):
     give_own_configuration(operator)
     assert secrets_fit().message.startswith("`migrate` lacks the secrets of your own machine configuration own.yaml")
     operator.run(MakeSecrets())
-    assert (secrets_fit().verdict, secrets_fit().message.partition(" than ")[0]) == ("block", "own.yaml was made from other secrets")
+    assert (secrets_fit().verdict, secrets_fit().message.partition(" than ")[0]) == ("block", "own.yaml was generated from different secrets")
     install, _, generate = secrets_fit().fix.splitlines()
     subprocess.run(f"{generate} && {install.replace('YOUR/', '')}", shell=True, cwd=operator.folder, check=True)  # noqa: S602 (as the operator does)
     assert secrets_fit().verdict == "ok"
@@ -188,7 +188,7 @@ def test_own_configuration_needs_its_secrets(operator):
 def test_cluster_that_exists_needs_its_secrets(operator):
     operator.systems["target"] = object()
     result = registry.check_by_id("talos-secrets-fit").run(operator.context("metal3"))
-    assert (result.verdict, "the Talos cluster that exists already" in result.message) == ("block", True)
+    assert (result.verdict, "the Talos cluster that already exists" in result.message) == ("block", True)
 
 
 def test_written_files_give_the_configuration_of_each_machine(operator, version):

@@ -115,7 +115,7 @@ def test_unusable_disk_is_refused_while_k3s_runs(conversion, reason):
 
 
 @pytest.mark.parametrize("disks", [[hardware.k3s_disk(), hardware.empty_disk()]])
-@pytest.mark.parametrize(("change", "reason"), [({"format": "ext4"}, "is not empty any more"), ({"serial": "S9", "wwid": ""}, "does not find")])
+@pytest.mark.parametrize(("change", "reason"), [({"format": "ext4"}, "is not empty any more"), ({"serial": "S9", "wwid": ""}, "will not find")])
 def test_disk_that_has_changed_since_is_not_erased(conversion, talos, change, reason):
     move = conversion(install_disk="/dev/sdb")
     talos.disks[1] = replace(talos.disks[1], **change)
@@ -210,11 +210,11 @@ def test_addresses_that_do_not_fit_the_machine_are_refused(conversion, machine):
         assert result.verdict == "block"
         return result.message
 
-    assert re.search(r"virtual address 192.168.2.99 .*192.168.1.0/24", problem({"vip": "192.168.2.99"}))
-    assert problem({"vip": machine.address}) == f"the virtual address {machine.address} is the address of shed"
+    assert re.search(r"VIP 192.168.2.99 .*192.168.1.0/24", problem({"vip": "192.168.2.99"}))
+    assert problem({"vip": machine.address}) == f"the VIP {machine.address} is the IP address of shed"
     assert re.search(r"pods\b.*192.168.0.0/16", problem({"pods": "192.168.0.0/16"}))
     assert problem(machine=MachineSettings(gateway="192.168.2.1")).startswith("the gateway 192.168.2.1 is not in the network")
-    assert problem(machine=MachineSettings(nameserver=PI_HOLE)).startswith(f"the name server {PI_HOLE} is on K3s")
+    assert problem(machine=MachineSettings(nameserver=PI_HOLE)).startswith(f"the DNS server {PI_HOLE} is on K3s")
     assert problem(mac="02:00:00:00:00:99").endswith(f"is {machine.mac}, not 02:00:00:00:00:99")
 
 
@@ -374,4 +374,4 @@ def test_printed_command_works_and_other_secrets_are_named_as_the_reason(convers
     system = move.context.systems["talos"]
     system.send(Change(MakeSecrets().ref(move.context), None, {}), Observation(None), "1.1#2")
     move.context.systems["talos"] = connect_talos(move.talos, move.context.plan, tmp_path)
-    assert re.search(r"shed .*other secrets", move.check("talos-runs-from-its-disk").message)
+    assert re.search(r"shed .*different secrets", move.check("talos-runs-from-its-disk").message)

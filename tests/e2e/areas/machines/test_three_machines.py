@@ -148,7 +148,7 @@ def move_the_app_without_data(home):
 def roll_back_the_holder_of_the_virtual_address(home):
     assert home.target.holders_of(VIP) == [BARN]
     home.do(f"rollback node {BARN}")
-    assert BARN in home.question_with("put that with K3s back")
+    assert BARN in home.question_with("put the one with K3s back")
     assert_control_planes(home, "garage")
 
 
@@ -189,7 +189,7 @@ def convert_the_pc_and_roll_it_back(home):
     close_phase(home, "apps")
     close_phase(home, "end-of-k3s")
     home.do("rollback node hall")
-    assert "boot order" in home.question_with("start it from its K3s disk")
+    assert "boot order" in home.question_with("boot it from its K3s disk")
     assert "wipefs" in home.do("advance node hall", status=BLOCKED)
     home.hosts["hall"].disks[1] = hardware.empty_disk()
     home.hosts["hall"].find_disks()

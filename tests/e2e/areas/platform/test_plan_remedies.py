@@ -57,7 +57,7 @@ def test_job_in_the_folder_of_a_volume_gets_its_claim(served_home):
     home, k3s = served_home("one-machine", "folder-of-a-volume")
     home.init(all_at_once=True)
     for app in ("notes", "saver"):
-        assert "into namespace notes, and let all of them mount only claim notes/notes" in fix_of(home, "app-is-as-planned", "app", app)
+        assert "into namespace notes, and let all of them mount only PVC notes/notes" in fix_of(home, "app-is-as-planned", "app", app)
     job = k3s.get("/apis/batch/v1/namespaces/saver/cronjobs/saver")
     job["metadata"] = {"name": "saver", "namespace": "notes"}
     pods_of(job)["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "notes"}}]

@@ -55,8 +55,8 @@ def test_four_apps_move_and_come_back_although_migrate_is_killed(case, tmp_path)
 
     first = advance(case, no="notes stops on K3s")
     assert "phase/0-ready is closed" in first
-    assert "You have answered no." in first
-    assert first.endswith("To go on: migrate advance")
+    assert "You answered no." in first
+    assert first.endswith("To continue: migrate advance")
     assert states(case)["notes"] == "prepared"
     case.kill_in_downtime("advance app notes -y", after_step="scale-to-0")
     (notes,) = (app for app in case.json("status")["apps"] if app["subject"] == "app/notes")

@@ -15,7 +15,7 @@ NAMES = [f"{app}.home.arpa" for app in ("links", "notes")]
 
 
 def agree(question):
-    if question.endswith(("copies of the journal:", "The same again:")):
+    if question.endswith(("copies of the journal:", "Repeat the passphrase:")):
         return "correct horse battery staple"
     return PLAN_NAME if question.endswith("to confirm:") else "y"
 
@@ -72,7 +72,7 @@ def move_and_delete_by_hand(case):
     assert "Talos runs Deployment links/links" in case.migrate(f"forget app links --confirm {PLAN_NAME}", status=3)
     assert re.search("runs on Talos already.*migrate adopt app links", case.migrate("preflight app links", status=3))
     wait_for("the end of old", lambda: not case.source.workloads("old") and not pod_names(case.source, "old"))
-    assert re.search("does not exist any more.*migrate forget app old", case.migrate("preflight app old", status=3))
+    assert re.search("no longer exists.*migrate forget app old", case.migrate("preflight app old", status=3))
 
 
 def take_the_adoption_back_and_repeat_it(case):

@@ -84,7 +84,7 @@ def test_apps_return_as_they_are_now(case):
     case.target.kubectl("create", "--filename=-", stdin=json.dumps(LARGER_CLAIM))
     change_claim(case, "notes", "notes-big")
     assert "notes-big is new on Talos" in case.migrate("guard")
-    assert "Move its files into a claim that the app had before" in case.migrate("rollback app notes -y", status=2)
+    assert "Move its files into a PVC that the app had before" in case.migrate("rollback app notes -y", status=2)
     assert case.served_by(NOTES) == "cellar"
     change_claim(case, "notes-big", "notes")
     with maintenance(case, "notes"):
@@ -92,7 +92,7 @@ def test_apps_return_as_they_are_now(case):
     case.migrate("rollback app notes -y")
 
     mount(case, "notes-big")
-    assert re.search(r"both-sides-are-recorded: .*Talos .*claim notes\b", case.migrate("advance app notes -y", status=3))
+    assert re.search(r"both-sides-are-recorded: .*Talos .*PVC notes\b", case.migrate("advance app notes -y", status=3))
     assert case.served_by(NOTES) == "attic"
     mount(case, "notes")
 

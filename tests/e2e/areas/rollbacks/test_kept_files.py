@@ -67,7 +67,7 @@ def test_old_files_get_a_claim_of_their_own_although_a_user_has_deleted_the_mark
     subprocess.run(["sh", "-ec", "rm deleted deleted-link; mv renamed-link renamed-2020"], cwd=on_talos / "films", check=True)
 
     case.kill_in_downtime("rollback app fetcher -y", after_step="undo-scale-up:target")
-    assert f"kept in claim fetcher/{STORE} on K3s" in case.migrate("rollback app fetcher -y")
+    assert f"kept in PVC fetcher/{STORE} on K3s" in case.migrate("rollback app fetcher -y")
 
     assert seen_by_app(case.source) == ["config", "fetched", "films", "ids"]
     assert (films / "renamed-2020").samefile(films / "renamed")
@@ -177,7 +177,7 @@ def app_that_fails_after_its_trial(case):
 def test_failed_move_returns_in_time_although_its_claim_for_kept_files_never_mounts(case):
     said = case.migrate("advance app radio --to protected -y", status=6)
 
-    assert re.search(r"with claim pm-kept-radio, Pod radio/pm-copy-\w+ on K3s has not started: FailedMount: .*/no/such/folder", said)
+    assert re.search(r"with PVC pm-kept-radio, Pod radio/pm-copy-\w+ on K3s has not started: FailedMount: .*/no/such/folder", said)
     assert "the app can read these files" in said
     assert [end - start < 300 for start, end in announced_downtimes(case.json("history"))["radio"]] == [True]
     assert case.served_by("http://radio.home.arpa/") == "attic"

@@ -32,7 +32,7 @@ def close_terminal_in_downtime(case, command):
 def test_closed_terminal_leaves_no_app_down_and_guard_finds_one_that_a_kill_leaves(case):
     assert close_terminal_in_downtime(case, "advance app memos --to protected -y") in (0, 130)
     assert case.served_by(MEMOS) == "cellar"
-    assert "SIGHUP: going on" in (case.folder / "state" / "runs" / "without-terminal.log").read_text()
+    assert "SIGHUP: continuing" in (case.folder / "state" / "runs" / "without-terminal.log").read_text()
     case.migrate("advance app memos --to protected -y")
     case.kill_in_downtime("rollback app memos -y", "scale-up")
     assert "memos is down, and no command is running" in case.migrate("guard", status=9)

@@ -103,7 +103,7 @@ def test_automatic_rollback_copies_back_what_a_worker_wrote_on_talos(case):
     assert (on_k3s / "fetched").read_text().startswith((on_talos / "fetched").read_text())
     (kept,) = case.source.volume_folder("comics", "pm-kept-comics").iterdir()
     assert "cellar" not in (kept / "fetched").read_text()
-    assert "claim comics/pm-kept-comics on K3s" in said
+    assert "PVC comics/pm-kept-comics on K3s" in said
     assert not [*on_k3s.glob(".portkey-*")]
     assert "has to be prepared again" in case.migrate("advance app comics -y", status=3)
     assert case.faults() == []

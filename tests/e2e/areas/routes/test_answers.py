@@ -67,7 +67,7 @@ def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
     database.works = False
     assert ask("GET", "http://desk.home.arpa/call").status == 401
     said = case.migrate("guard", status=9)
-    assert "desk does not work since its move" in said
+    assert "desk does not work after its move" in said
     assert "behind http://desk.home.arpa/call: before 200, now 500" in said
     assert case.faults() == []
 
@@ -92,21 +92,21 @@ def test_names_are_followed_through_a_move_and_a_rollback(case):
     k3s, talos = (cluster.machine.address for cluster in case.clusters)
     said = case.migrate("advance app blog --to protected -y")
     assert "names-lead-to-the-app" in said
-    assert f"change in DNS: blog.home.arpa from {k3s} to {talos}" in said
+    assert f"change these DNS records: blog.home.arpa from {k3s} to {talos}" in said
 
     # The operator says yes, and has changed nothing.
     said = case.migrate("advance task names-lead-to-talos", status=3, answer=lambda _: "y")
     assert re.search(rf"no-name-ends-with-k3s: .*blog.home.arpa \({k3s}\)", said)
 
     def change_dns(question):
-        assert f"Change in DNS: blog.home.arpa from {k3s} to {talos}" in question
+        assert f"Change these DNS records: blog.home.arpa from {k3s} to {talos}" in question
         case.site.set_address("blog.home.arpa", talos)
         return "y"
 
     case.migrate("advance task names-lead-to-talos", answer=change_dns)
 
     said = case.migrate("rollback app blog -y")
-    assert f"change in DNS: blog.home.arpa from {talos} to {k3s}" in said
+    assert f"change these DNS records: blog.home.arpa from {talos} to {k3s}" in said
     assert case.served_by(BLOG) == "attic"
     assert "no-name-needs-talos" in case.migrate("rollback app blog --to planned -y", status=3)
     case.site.set_address("blog.home.arpa", k3s)

@@ -84,7 +84,7 @@ def refuse_what_would_not_work(home):
     mail = "/apis/external-secrets.io/v1/namespaces/safe/externalsecrets/safe-mail"
     wait_for("the failure", lambda: home.target.get(mail)["status"]["conditions"][0]["status"] == "False")
     refusal = home.do("advance app safe --to protected", status=BLOCKED)
-    assert 'objects-are-healthy: ExternalSecret/safe/safe-mail was Ready on K3s, and is not on Talos: its controller says "could not' in refusal
+    assert 'objects-are-healthy: ExternalSecret/safe/safe-mail was Ready on K3s, but is not Ready on Talos: its controller says "could not' in refusal
     home.target.patch(STORE, {"spec": {"provider": provider}})
     home.target.patch(mail, {"metadata": {"annotations": {"force-sync": "1"}}})
 

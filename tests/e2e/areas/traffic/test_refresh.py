@@ -81,7 +81,7 @@ def check_all_pods_are_replaced_under_calls(case):
     ports = [{"name": "http", "port": 80, "targetPort": "http"}, {"name": "more", "port": 81, "targetPort": "http"}, {"name": "new", "port": 9090}]
     case.source.patch("/api/v1/namespaces/safe/services/safe", {"spec": {"ports": ports}})
     case.edit("migration.yaml", {"connection-wait": "9m", "relay-image": "registry.example/haproxy:2"})
-    assert "pm-relay-safe@target has other ports" in said(case, "guard", status=9)
+    assert "pm-relay-safe@target has different ports" in said(case, "guard", status=9)
     calls = Calls()
     try:
         case.migrate("refresh -y")
@@ -101,7 +101,7 @@ def check_policies_follow_their_owner(case):
     wait_for("an app that is open again", lambda: call("desk", "http://safe.safe/", patience=1).status == 200)
     only_traefik = [{"from": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}}]}]
     case.target.patch(POLICIES.format("pair", "pair"), {"spec": {"ingress": only_traefik}})
-    assert "NetworkPolicy pair/pair on K3s is not as on Talos" in said(case, "guard", status=9)
+    assert "NetworkPolicy pair/pair on K3s differs from the one on Talos" in said(case, "guard", status=9)
     case.migrate("refresh -y")
     case.migrate("guard")
     wait_for("the refusal of desk", lambda: "refused" in str(call("desk", "http://pair.pair/", patience=3).content))

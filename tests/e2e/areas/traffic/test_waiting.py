@@ -105,7 +105,7 @@ def faults(case, app, clients, moving=move):
                 stack.callback(user.stop)
             output = action(case, app)
         downtimes = case.downtimes()
-        if " given up" not in output:
+        if "turned away" not in output:
             yield f"{action.__name__} of {app} has not counted the connections"
         for name, user in users.items():
             who, longest = f"{action.__name__} of {app}, {name}", max(answer.ended - answer.sent for answer in user.answers)

@@ -15,7 +15,7 @@ from tests.e2e.apps.home import Home
 from tests.e2e.operating import PLAN_NAME
 
 README = programs.REPOSITORY / "README.md"
-SCREEN = re.compile(r"(?<=```console\n).*?(?=\n```)", re.DOTALL)
+SCREEN = re.compile(r"(?<=```console\n)\$ migrate advance app ntfy\n.*?(?=\n```)", re.DOTALL)
 MOVE = "advance app ntfy"
 DATE = re.compile(r"\b[A-Z][a-z]{2}\s+\d+\s+[A-Z][a-z]{2}\b")
 

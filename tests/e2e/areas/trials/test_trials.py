@@ -134,7 +134,7 @@ def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
     assert "no licence for this machine" in output
     assert "copied while it ran" in output
 
-    assert "Claim drafts/drafts was empty, because it holds" in case.migrate("try app drafts -y --copy-up-to 1Ki")
+    assert "PVC drafts/drafts was empty, because it holds" in case.migrate("try app drafts -y --copy-up-to 1Ki")
 
     (folder / "crash").unlink()
     refuses_proxies = """sed -i 's/setting("PASSWORD") in .* else (401/not self.headers["X-Forwarded-For"] else (400/' /app/web.py"""
@@ -232,7 +232,7 @@ def test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step(case, 
         wait_for(f"the end of a trial that was killed after {step}", lambda: leftovers(case) == before)
     case.kill_after("try app herald -y", "trial-pod")
     case.kill_after("try app herald -y", "trial-pod")
-    assert "has not come to its end" in case.migrate("status")
+    assert "has not finished" in case.migrate("status")
     case.migrate("advance app herald -y")
 
     assert "namespace/pm-try-herald" not in leftovers(case)
@@ -255,7 +255,7 @@ def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case,
     status = case.migrate("status app herald")
     assert "could not run" in status
     assert "does not enforce the NetworkPolicy" in status
-    assert "Its trial on Talos was skipped: no program on Talos is known to enforce" in case.migrate("advance app herald", answer=lambda _: "y")
+    assert "Its trial on Talos was skipped: nothing on Talos is known to enforce" in case.migrate("advance app herald", answer=lambda _: "y")
     assert case.served_by("http://herald.home.arpa/") == "cellar"
     assert outside_server == {"/herald"}
     case.migrate("rollback all -y")

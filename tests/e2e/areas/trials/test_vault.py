@@ -62,8 +62,8 @@ def move(case, vault):
     is_tried = case.target.has_cilium  # no other network of the site can isolate a trial
     assert ("The trial of app/vault passed" in output) == is_tried
     assert owner.places == (["of the trial", "on Talos"] if is_tried else ["on Talos"])
-    assert "- A rollback needs you too, also an automatic one." in owner.confirmations[-1]
-    assert "without your work by hand" in owner.confirmations[-1]
+    assert "- A rollback needs you too, even an automatic one." in owner.confirmations[-1]
+    assert "not counting your manual work" in owner.confirmations[-1]
 
 
 def roll_back_with_a_kill_at_the_question(case, vault):

@@ -84,7 +84,7 @@ def stay_on_talos_while_k3s_has_no_room_for_kept_files(home):
     make_busy(home.source, only_node(home.on_k3s, "diary"))
     home.on_k3s.room = 0
     said = home.migrate("rollback app diary -y", status=None)
-    assert re.search(r"claim pm-kept-.* has no room", said)
+    assert re.search(r"PVC pm-kept-.* has no room", said)
     assert home.served_by(URL) == only_node(home.on_talos, "diary")
 
 

@@ -35,8 +35,8 @@ def test_statefulset_never_loses_its_claim(case):
     spec = source.get(CLAIM)["spec"]
     replace_claim(source, {key: value for key, value in spec.items() if key != "volumeName"})
     refusal = case.migrate("rollback app ledger -y", status=3)
-    assert "claims-have-their-volumes: claim ledger/data-ledger-0 on K3s has no volume" in refusal
-    assert f"create the claim again with `volumeName: {spec['volumeName']}`" in refusal
+    assert "claims-have-their-volumes: PVC ledger/data-ledger-0 on K3s has no volume" in refusal
+    assert f"create the PVC again with `volumeName: {spec['volumeName']}`" in refusal
     assert case.served_by("http://ledger.home.arpa/") == "cellar"
 
     replace_claim(source, spec)
@@ -44,7 +44,7 @@ def test_statefulset_never_loses_its_claim(case):
     wait_for("the claim to bind", lambda: source.get(CLAIM)["status"]["phase"] == "Bound")
 
     set_policy(target, "Delete")
-    assert "StatefulSet ledger on Talos would delete its claims" in case.migrate("rollback app ledger -y", status=3)
+    assert "StatefulSet ledger on Talos would delete its PVCs" in case.migrate("rollback app ledger -y", status=3)
     assert "deletionTimestamp" not in target.get(CLAIM)["metadata"]
     set_policy(target, "Retain")
     case.migrate("rollback app ledger -y")
@@ -57,9 +57,9 @@ def test_data_without_an_app_stops_the_downtime_before_it_begins(case, tmp_path_
     for claim in ("forgotten/persistentvolumeclaims/archive", "notes/persistentvolumeclaims/notes"):
         wait_for("a volume", lambda claim=claim: case.source.get(f"/api/v1/namespaces/{claim}")["status"]["phase"] == "Bound")
     alone = Case(tmp_path_factory.mktemp("alone"), installed, case.site, case.source)
-    lost = "before its machine is converted: claim forgotten/archive."
+    lost = "before its node is converted: PVC forgotten/archive."
     assert lost in alone.migrate("init --source-context attic --strategy all-at-once")
-    assert "forgotten: # on Talos, a claim replaces /var/games/world" in (alone.folder / "phases" / "apps.yaml").read_text()
+    assert "forgotten: # on Talos, a PVC replaces /var/games/world" in (alone.folder / "phases" / "apps.yaml").read_text()
 
     plan = alone.folder / "phases" / "migration.yaml"
     answers = {
@@ -72,7 +72,7 @@ def test_data_without_an_app_stops_the_downtime_before_it_begins(case, tmp_path_
         r'\{ decide: "([^"]*)" \}', lambda found: next((answers[word] for word in answers if word in found[1]), "192.168.1.1"), plan.read_text()
     )
     plan.write_text(text)
-    refusal = re.compile(r"data-on-machines-is-in-the-plan\b.* attic .*claim forgotten/archive")
+    refusal = re.compile(r"data-on-machines-is-in-the-plan\b.* attic .*PVC forgotten/archive")
     assert refusal.search(alone.migrate("preflight", status=3))
     begun = alone.migrate("advance task begin-downtime", status=3, answer=lambda question: "y" if question.endswith("[y/N]") else "home")
     assert refusal.search(begun)

@@ -187,7 +187,7 @@ def test_volume_that_is_90_percent_full_moves_and_comes_back(case, small_disks):
     case.migrate("rollback app notes -y", status=7)
     case.source.kubectl("apply", "--filename=-", stdin=SPARE_CLAIM)
     case.edit("apps.yaml", {"apps": {"notes": {"keep-replaced-in": "spare"}}})
-    assert "of claim notes/spare on K3s" in case.migrate("rollback app notes -y")
+    assert "of PVC notes/spare on K3s" in case.migrate("rollback app notes -y")
     assert sum(file.stat().st_size for file in (case.source.machine.var / "spare").rglob("*")) > FILM // 3 * MIB
     assert (k3s.checksum(), case.served_by(NOTES)) == (talos.checksum(), "attic")
     assert case.faults() == []

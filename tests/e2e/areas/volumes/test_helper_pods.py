@@ -25,7 +25,7 @@ def delete_kept_files(case, said):
 
 
 def change_access_mode(cluster, mode):
-    """The steps of docs/reference/volumes.md#access-modes."""
+    """The steps of docs/reference/volumes.md#a-pvc-is-readwriteoncepod."""
     volume = cluster.get("/api/v1/namespaces/ledger/persistentvolumeclaims/ledger")["spec"]["volumeName"]
     cluster.kubectl("patch", "pv", volume, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}')
     cluster.kubectl("-n", "ledger", "scale", "deployment/ledger", "--replicas=0")
@@ -99,7 +99,7 @@ def test_sender_ends_with_the_pod_of_the_app_but_not_in_the_downtime(case):
     events = case.source.get("/api/v1/namespaces/ledger/events")["items"]
     assert len({event["involvedObject"]["uid"] for event in events if event["involvedObject"]["name"] == sender["name"]}) == 2
     said = case.migrate("rollback app ledger -y")
-    assert "claim ledger/pm-kept-ledger" in said
+    assert "PVC ledger/pm-kept-ledger" in said
     delete_kept_files(case, said)
     assert "portkey" not in case.source.kubectl("-n", "ledger", "exec", "deployment/ledger", "--", "ls", "-A", "/data")
     assert case.faults() == []

@@ -80,7 +80,7 @@ def write_plan(home):
 
 def lose_the_other_replica_during_the_drain(home):
     assert pods_on_barn(home.source, "spread")
-    assert "would not reach Talos: claim spread/archive on Longhorn" in convert_barn(home, other_replica_fails=True, status=3)
+    assert "would not reach Talos: PVC spread/archive on Longhorn" in convert_barn(home, other_replica_fails=True, status=3)
     assert "only one healthy replica of spread/archive" in home.question_with("barn leaves K3s")
     assert "these ports at 192.168.1.41: 80/TCP, 443/TCP of kube-system/traefik" in home.question_with("barn leaves K3s")
     assert not is_cordoned(home.source)

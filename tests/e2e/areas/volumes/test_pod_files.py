@@ -74,7 +74,7 @@ def test_rollback_names_the_dump_if_k3s_has_lost_rows(case):
 
     progress, _, ending = case.migrate("advance app dinners --to protected -y", status=ROLLED_BACK).rpartition("PKM-0611")
     assert progress.index("source-answers-publicly") < progress.index("! source-has-its-rows")
-    assert "the data on the source is not complete" in ending
+    assert "the data on K3s is not complete" in ending
     assert "No action is needed" not in ending
     assert next(case.home.rglob("*-dinners-db-postgres.sql")).name in ending.replace(" ", "")
 
@@ -92,7 +92,7 @@ def test_role_of_an_earlier_release_moves_an_app_and_names_what_is_not_measured(
         cluster.kubectl("replace", "--filename=-", stdin=json.dumps(role).replace("pods/exec", "pods/nothing"))
     for command in ("advance app closet --to protected", "rollback app closet"):
         output = case.migrate(command, answer=lambda _: "y")
-        assert "These files end with their Pod: closet/closet:/data (emptyDir, size unknown)." in output
+        assert "These files are lost with their Pod: closet/closet:/data (emptyDir, size unknown)." in output
         assert "Not measured, and lost if outside of persistent volumes: container web of closet/closet" in output
     assert case.served_by("http://closet.home.arpa/") == "attic"
 
@@ -140,7 +140,7 @@ def test_records_in_an_empty_dir_stop_the_downtime_of_all_apps(start_home):
     assert node["install-disk"]["decide"] == [disk.symlinks[0] for disk in (hardware.empty_disk(), hardware.k3s_disk())]
     home.edit("migration.yaml", {"nodes": {"buttery": {"install-disk": node["install-disk"]["decide"][0]}}})
     home.edit("migration.yaml", {"all-at-once": {"exports": "rest:http://192.168.1.1:8000/pantry"}})
-    assert f"{CHECK}: this data is in no persistent volume" in home.do("advance task begin-downtime", status=BLOCKED)
+    assert f"{CHECK}: this data is not in a persistent volume" in home.do("advance task begin-downtime", status=BLOCKED)
     assert home.faults() == []
 
 
@@ -209,7 +209,7 @@ def test_folder_that_is_named_after_the_pod_moves_with_the_printed_hostname(case
 @in_home("pod-files", "database-beside-its-claim.yaml")
 def test_database_beside_its_claim_stays_until_the_plan_gives_it_up(case):
     output = case.migrate("advance app recipes --to protected -y", status=BLOCKED)
-    assert "the data folder of the database recipes/recipes-db:/var/lib/postgresql/data" in output
+    assert "the data directory of the database recipes/recipes-db:/var/lib/postgresql/data" in output
     error = refusal(case, "advance app recipes -y")
     assert re.search(r"COPY public.ids .*\n\w", save(case, error)["dump"])
     assert case.faults() == []

@@ -55,7 +55,7 @@ def test_volumes_change_their_machine_and_return(two_machines, machine):
 
     case.stop_users()
     case.source.kubectl("scale", "--namespace=ledger", "statefulset/ledger", "--replicas=0")
-    wait_for("the provisioner to delete the new folder", lambda: not folders_on(machine))
+    wait_for("the provisioner to delete the new directory", lambda: not folders_on(machine))
     assert folders_on(attic) == sorted(old_folders)
 
 
@@ -79,7 +79,7 @@ def test_obstacles_are_refused_before_the_app_stops(two_machines):
 
     case.source.kubectl("expose", "--namespace=notes", "deployment/notes", "--name=direct", "--port=8080", "--type=NodePort")
     case.source.kubectl("patch", "--namespace=notes", "service/direct", '--patch={"spec":{"externalTrafficPolicy":"Local"}}')
-    assert "Service direct (externalTrafficPolicy: Local) need that of shed" in case.migrate(f"preflight {TASK}")
+    assert "Service direct (externalTrafficPolicy: Local) need the IP address of shed" in case.migrate(f"preflight {TASK}")
     case.source.kubectl("delete", "--namespace=notes", "service/direct")
 
     in_the_pod = ("exec", "--namespace=notes", "deployment/notes", "--", "sh", "-c")

@@ -48,7 +48,7 @@ def test_app_keeps_its_build_in_both_directions(machine, case):
         case.accept_losses(refusal)
         case.migrate("advance task wifi-to-shed -y")
         refusal = case.migrate("rollback task wifi-to-shed -y", status=BLOCKED)
-        assert "attic has another build" in refusal
+        assert "attic has a different image digest" in refusal
         pinning = printed_kubectl(case, "set")
         assert (case.served_by(url), case.faults()) == ("shed", [])
 
@@ -75,7 +75,7 @@ def test_old_files_outlive_a_pvc_that_was_created_again(machine, case):
 
         case.migrate("advance task pantry-to-shed -y")
         case.source.kubectl("delete", "--namespace=pantry", "deployment/pantry", "pvc/pantry")
-        wait_for("the provisioner to delete the new folder", lambda: not [name for name in folders_on(machine) if "pantry" in name])
+        wait_for("the provisioner to delete the new directory", lambda: not [name for name in folders_on(machine) if "pantry" in name])
         case.apply("claim-deleted-after-the-change.yaml")
         case.source.wait_for_workloads("pantry")
 

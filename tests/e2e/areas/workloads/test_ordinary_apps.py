@@ -156,9 +156,9 @@ def test_placeholders_fit_together_and_displace_nobody(case):
 
 @in_home("ordinary", import_the_owners_image, "image-imported-by-hand.yaml")
 def test_image_that_was_imported_by_hand(case):
-    assert "comes from no registry, and Talos lacks it" in refusal(case, "meter")
+    assert "is not from a registry, and Talos lacks it" in refusal(case, "meter")
     import_image(case, case.target, "somebody else")
-    assert "Talos has another one of that name" in refusal(case, "meter")
+    assert "Talos has a different image with that name" in refusal(case, "meter")
     import_image(case, case.target, "owner")
     move(case, "meter")
     come_back(case, "meter")

@@ -17,7 +17,7 @@ def test_accepted_image_is_shown_and_covers_no_other_one(load):
     home.edit(PLAN, "accept-losses:", f"accept-losses:\n{line}\n- app/bot:trial")
     printed = home.migrate("preflight")
     assert printed.code == 0
-    assert all(words in printed.text.partition("Accepted by the plan:")[2] for words in (line[2:], "the K3s disk", "app/bot:trial"))
+    assert all(words in printed.text.partition("Accepted by the plan:")[2] for words in (line[2:], "the disk of a K3s node", "app/bot:trial"))
 
     bot = home.k3s.objects["Deployment", "bot", "bot"]
     bot["spec"]["template"]["spec"]["containers"].append({"name": "db", "image": "own-database:1", "imagePullPolicy": "Never"})

@@ -32,7 +32,7 @@ def test_evening_offers_no_address_of_the_lan_and_sees_no_shared_port(load):
     home = load("one-machine", "tailscale-service", *ingress_at("192.0.2.11"))
     home.init(all_at_once=True)
     (refusal,) = (check for check in home.preflight() if check["verdict"] == "block")
-    assert "The class tailscale stays" in refusal["why"]
+    assert "The loadBalancerClass tailscale stays" in refusal["why"]
     assert refusal["fix"].startswith("accept this")
     home.edit("phases/migration.yaml", "accept-losses:", f"accept-losses:\n{refusal['fix'].splitlines()[-1]}")
     assert home.findings() == {}

@@ -55,7 +55,7 @@ def test_first_machine_waits_for_a_later_one_unless_its_phase_accepts_that(load)
     assert blocks(home, "node", "cellar") == set()
     home.edit(PLAN, home.plan.nodes["attic"].mac, "02:00:00:00:00:07")
     assert blocks(home, "node", "cellar") == {"plan-can-finish"}
-    assert "the plan stops at node/attic: the card of attic" in home.migrate("preflight", "node", "cellar").text
+    assert "the plan stops at node/attic: the network interface of attic" in home.migrate("preflight", "node", "cellar").text
     home.edit(f"phases/{home.plan.phase_of('node/attic')}.yaml", "\ndo:", "\naccept: {plan-can-finish: it gets another card}\ndo:")
     assert blocks(home, "node", "cellar") == blocks(home) == set()
 

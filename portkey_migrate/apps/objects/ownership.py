@@ -1,4 +1,4 @@
-"""The steps that give an object back to whoever deploys it, after `migrate` has copied or changed it (docs/reference/workloads.md#who-manages-a-copy).
+"""The steps that give an object back to whoever deploys it, after `migrate` has copied or changed it (docs/reference/workloads.md).
 
 A deployer removes a field only if it has managed it alone, and most refuse to change a field of another manager (facts/kubernetes#field-managers).
 """
@@ -196,4 +196,4 @@ def _is_for_flux(live: Object, original: Object, context: Context) -> bool:
 
 
 def _silence_of(side: str) -> str:
-    return f"{CLUSTERS[side]} gave no managers"
+    return f"the {side} gave no managers"

@@ -194,7 +194,7 @@ def _fix(context: Context, findings: Sequence[Finding]) -> list[str | Fix]:
     return [
         "save it first, while nobody uses the app. Each change of the workload deletes it too:",
         *(Fix(to_copy=command) for finding in findings for command in _save_commands(context, finding)),
-        "Then restore it into a persistent volume (docs/reference/special-apps.md#data-outside-volumes). Or, to go on without it, add to phases/migration.yaml:",
+        "Then restore it into a persistent volume (docs/reference/special-apps.md). Or, to go on without it, add to phases/migration.yaml:",
         *lines_to_leave(context.plan, {"pod-files": [finding.entry for finding in findings]}),
     ]
 

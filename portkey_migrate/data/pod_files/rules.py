@@ -1,4 +1,4 @@
-"""Decides which of the files that end with a Pod look like data. docs/reference/special-apps.md#data-outside-volumes has these rules as a table."""
+"""Decides which of the files that end with a Pod look like data."""
 
 from __future__ import annotations
 

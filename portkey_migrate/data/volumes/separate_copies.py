@@ -26,6 +26,7 @@ from portkey_migrate.inspection.storage.folder_access import Access, FolderAcces
 
 _LOSS = "separate-copies"
 FOR_SEVERAL_NAMESPACES = "on K3s, bring its users into one namespace and one app, or put the files on a file server outside K3s"
+_MANUAL = "docs/reference/volumes.md#volumes-that-share-a-directory"
 
 
 def folder_access(folder: str, nodes: Collection[str], namespace: str, members: Collection[str]) -> Access:
@@ -164,15 +165,13 @@ def way_to_one_copy(own: Access, others: Sequence[Access], members: Collection[s
     has_several_namespaces = len({access.namespace for access in group}) > 1
     one_app = f"in phases/apps.yaml, combine it and {listed(strangers)} into one app with `select`" if strangers else ""
     if all(access.key == HOST_PATHS for access in group):
-        return (
-            FOR_SEVERAL_NAMESPACES if has_several_namespaces else one_app and f"{one_app} (docs/reference/volumes.md#volumes-that-share-a-directory)"
-        )
+        return FOR_SEVERAL_NAMESPACES if has_several_namespaces else one_app and f"{one_app} ({_MANUAL})"
     outer = max(group, key=lambda access: (sum(map(access.contains, group)), access.key == CLAIMS, access.key == HOST_PATHS))
     mount = {CLAIMS: outer.what, HOST_PATHS: f"the hostPath {outer.name}"}.get(outer.key, f"one PVC for {outer.name}")
     first = f"bring its users into namespace {outer.namespace}, and " if has_several_namespaces else ""
     steps = [f"on K3s, {first}let all of them mount only {mount}, with a subPath for a directory in it", one_app]
     steps += ["delete the other apps from that file and from their phases, and leave their old PVCs behind"] if one_app else []
-    return f"{'. Then, '.join(filter(None, steps))} (docs/reference/volumes.md#volumes-that-share-a-directory)"
+    return f"{'. Then, '.join(filter(None, steps))} ({_MANUAL})"
 
 
 def is_agent_above(other: Access, own: Access) -> bool:

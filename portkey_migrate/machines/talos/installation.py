@@ -346,9 +346,7 @@ def talos_gets_the_registries(context: Context, node: Node, address: str, _hardw
         asked = [host, *(_lookup(new, _MIRROR, host) or _lookup(old, _MIRROR, host) or ())]
         for kind, name in [(_MIRROR, host), *((kind, name) for name in asked for kind in _KINDS.values())]:
             if _lookup(old, kind, name) is not None and _lookup(new, kind, name) is None:
-                fix = (
-                    f"add it to a file in `patches` of the plan (docs/guides/convert-a-node.md#registries), or remove from {file} what no image needs"
-                )
+                fix = f"add it to a file in `patches` of the plan (docs/guides/convert-a-node.md), or remove from {file} what no image needs"
                 yield block(f"{node.name} needs a {kind} named {name}", fix)
         for name in asked:
             if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context)):

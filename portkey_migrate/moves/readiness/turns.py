@@ -1,4 +1,4 @@
-"""The turn of a subject in the plan: which items come before it, and what they can settle (docs/reference/plan.md#what-preflight-checks-in-advance)."""
+"""The turn of a subject in the plan: which items come before it, and what they can settle (docs/reference/plan.md)."""
 
 from __future__ import annotations
 

@@ -83,7 +83,7 @@ def _text(reasons: Mapping[str, str], board: Board | None, machines: Sequence[Ma
 
 def doubts(home: Home) -> Iterator[str]:
     if FOR_NVIDIA in files(home) and not home.with_nvidia:
-        yield f"A node with an NVIDIA GPU needs the installer of {FOR_NVIDIA} and a patch from you: docs/guides/convert-a-node.md#add-a-system-extension"
+        yield f"A node with an NVIDIA GPU needs the installer of {FOR_NVIDIA} and a patch from you: docs/guides/convert-a-node.md"
 
 
 def _extensions_in(file: str, extensions: Mapping[str, Mapping[str, str]]) -> Mapping[str, str]:

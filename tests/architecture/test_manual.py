@@ -84,3 +84,8 @@ def test_page_of_errors_has_each_code_with_its_exit_status():
     classes = [value for value in vars(errors).values() if isinstance(value, type) and issubclass(value, errors.MigrateError)]
     listed = re.findall(r"^\| (\d+) \| `(PKM-\d+)` \|", (REPOSITORY / "docs/trouble/troubleshooting.md").read_text(encoding="utf-8"), re.MULTILINE)
     assert {(int(status), code) for status, code in listed} == {(error.exit, error.code) for error in classes}
+
+
+def test_manual_stays_short():
+    """What the program detects and explains belongs in its message."""
+    assert sum(len(page.read_text(encoding="utf-8").split()) for page in site.DOCS.rglob("*.md")) <= 80_000

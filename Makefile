@@ -4,6 +4,7 @@
 #   SAMPLE=TEXT    runs a part of each suite except slow, volumes and services. The text decides which part.
 #   AREA=NAME      runs only the tests on clusters in these folders of tests/e2e/areas.
 #   RELEASE=1      adds the tests on clusters that run only for a release.
+#   SKIP_PASSED=HEAD  leaves out what has passed on the present package. With an earlier commit: on any package since then.
 #   ARGS           has the arguments for rehearsals, migration and crash.
 #   PYTEST_ARGS    has those for the other suites, and for `test`.
 
@@ -13,7 +14,7 @@ AREAS := $(notdir $(wildcard tests/e2e/areas/*))
 
 SHELL := /bin/sh
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-lab e2e lint servers bench screens docs site lock clean $(addprefix suite-,$(LAB_SUITES) $(E2E_SUITES))
+.PHONY: help demo test test-lab e2e proved lint servers bench screens docs site lock clean $(addprefix suite-,$(LAB_SUITES) $(E2E_SUITES))
 
 BIN := .venv/bin
 READY := .venv/.ready
@@ -23,6 +24,9 @@ PYTEST_ARGS ?=
 PYTEST := $(BIN)/python -m pytest --numprocesses auto
 # tests/slow.txt divides the tests into two parts. No test uses the global random generator, which pytest-randomly would seed three times for each.
 PYTEST_PART := $(PYTEST) --dist worksteal --randomly-dont-reset-seed -p tests.slow
+
+# For the recipe of a suite: tests/e2e/passes.json records its passes.
+RECORDED = -p tests.passes.plugin --suite=$(@:suite-%=%)
 
 # The first Python on the PATH that is new enough. To use another one: make PYTHON=/path/to/python3.12 demo
 PYTHON ?= $(shell for p in python3 python3.13 python3.12 python3.11 python; do \
@@ -52,6 +56,9 @@ test-lab: ## The long suites in the lab: SUITE=slow|moves|rehearsals|migration|c
 e2e: ## The suites with real programs: SUITE=clusters|conformance|services or AREA=NAME (clusters need root)
 	$(foreach name,$(filter-out $(AREAS),$(AREA)),$(error There is no area "$(name)". AREA takes one or several of: $(AREAS)))
 	+@$(call run-suites,$(if $(AREA),clusters,$(E2E_SUITES)))
+
+proved: $(READY) ## How much of the long suites has passed on this code; SUITE=NAME lists the rest
+	@$(BIN)/python -m tests.passes $(SUITE)
 
 # For macOS, mypy reads only the files that call the system, which takes a fraction of the time. It lacks the types from the other files, so
 # it leaves the checks that need them to the run for Linux. volume_copy runs in Pods.
@@ -106,11 +113,11 @@ clean: ## Delete .venv, caches and build files, but never state/
 
 # The tests that `make test` has no time for. They run whole also in a sample.
 suite-slow: $(READY)
-	@$(PYTEST_PART) --part=slow $(PYTEST_ARGS)
+	@$(PYTEST_PART) $(RECORDED) --part=slow $(PYTEST_ARGS)
 
 # Apps and whole homes move in labs with faults, crashes and other operators.
 suite-moves: $(READY)
-	@$(PYTEST) --dist worksteal tests/long/moves $(PYTEST_ARGS)
+	@$(PYTEST) $(RECORDED) --dist worksteal tests/long/moves $(PYTEST_ARGS)
 
 # Each app moves 50 times, each time with other latencies and faults.
 suite-rehearsals: $(READY)
@@ -126,11 +133,11 @@ suite-crash: $(READY)
 
 # Faults are put into the tool, and the lab has to detect each of them.
 suite-mutation: $(READY)
-	@$(PYTEST) --dist loadgroup tests/long/mutation $(PYTEST_ARGS)
+	@$(PYTEST) $(RECORDED) --dist loadgroup tests/long/mutation $(PYTEST_ARGS)
 
 # Two processes copy a volume with 100,000 files and 2 GB, and are killed meanwhile.
 suite-volumes: $(READY)
-	@$(PYTEST) tests/long/large_volume $(PYTEST_ARGS)
+	@$(PYTEST) $(RECORDED) tests/long/large_volume $(PYTEST_ARGS)
 
 # ---- the suites of `e2e` ----
 
@@ -140,11 +147,11 @@ suite-clusters: $(READY)
 
 # The lab is compared with a real API server. This needs Go and micromamba.
 suite-conformance: servers
-	@$(PYTEST) --dist loadgroup tests/servers/conformance $(PYTEST_ARGS)
+	@$(PYTEST) $(RECORDED) --dist loadgroup tests/servers/conformance $(PYTEST_ARGS)
 
 # Chromium shows the status page. Notifications, exports and undo commands use the real programs.
 suite-services: .venv/.browser-ready
-	@$(PYTEST) --dist loadfile tests/servers/browser tests/servers/services $(PYTEST_ARGS)
+	@$(PYTEST) $(RECORDED) --dist loadfile tests/servers/browser tests/servers/services $(PYTEST_ARGS)
 
 # ---- the installation ----
 

@@ -326,9 +326,11 @@ def main(argv: list[str]) -> int:
     if not jobs and not chosen:
         jobs = [*(trial for trial in relocation_trials(sample) if trial.subject in names), *trials(methods, sample)]
     jobs = [*losses, *jobs]
-    results = list(outcomes(run_trial, jobs))
+    results = list(outcomes("crash", run_trial, jobs))
     failed = sum(bool(result.errors) for result in results)
-    if not argv and sample.is_complete:
+    if len(results) < len(jobs):
+        sys.stdout.write("Only a run without SKIP_PASSED checks that each line of allowed.yaml is needed.\n")
+    elif not argv and sample.is_complete:
         occurred = {difference for result in results for difference in result.differences}
         for allowed_difference in allowed():
             if (

@@ -166,8 +166,9 @@ def _summary(document: dict[str, Any]) -> str:
 
 def main(argv: list[str]) -> int:
     jobs = [_trial(argv)] if argv else trials(sample_from_environment())
-    failed = [outcome for outcome in outcomes(run_trial, jobs) if outcome.errors]
-    sys.stdout.write(f"{len(jobs) - len(failed)} of {len(jobs)} rehearsals of machines are as expected\n")
+    results = list(outcomes("migration", run_trial, jobs))
+    failed = [outcome for outcome in results if outcome.errors]
+    sys.stdout.write(f"{len(results) - len(failed)} of {len(results)} rehearsals of machines are as expected\n")
     return 1 if failed else 0
 
 

@@ -70,8 +70,9 @@ def main(argv: list[str]) -> int:
     jobs = [(subject, seed) for subject in argv[1:] or SUBJECTS for seed in range(int(first), int(last or first) + 1)]
     if not argv:
         jobs = sample_from_environment().choose(jobs, SAMPLE, "rehearsals", kind=lambda job: job[0])
-    failed = [outcome for outcome in outcomes(run_one, jobs) if outcome.errors]
-    sys.stdout.write(f"{len(jobs) - len(failed)} of {len(jobs)} rehearsals are clean\n")
+    results = list(outcomes("rehearsals", run_one, jobs))
+    failed = [outcome for outcome in results if outcome.errors]
+    sys.stdout.write(f"{len(results) - len(failed)} of {len(results)} rehearsals are clean\n")
     return 1 if failed else 0
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import multiprocessing
 import os
 import sys
+import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass
@@ -17,6 +18,7 @@ from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.core.errors import MigrateError
+from tests.passes.record import Run
 
 Job = TypeVar("Job")
 
@@ -31,14 +33,24 @@ class Outcome:
     differences: frozenset[tuple[str, str]] = frozenset()  # (object, field) that differed
 
 
-def outcomes(judge: Callable[[Job], Outcome], jobs: Sequence[Job]) -> Iterator[Outcome]:
-    """Prints and returns each result as soon as it is available. Jobs start in the given order. `judge` must be a module-level function."""
+def outcomes(suite: str, judge: Callable[[Job], Outcome], all_jobs: Sequence[Job]) -> Iterator[Outcome]:
+    """Prints, records and returns each result as soon as it is available. Jobs start in the given order. `judge` must be a module-level function."""
+    if os.environ.get("LIST_CASES"):  # for `make proved`
+        sys.stdout.write("".join(f"{job}\n" for job in all_jobs))
+        sys.exit()
+    run = Run.of(suite)
+    jobs = [job for job in all_jobs if not run.skips(str(job))]
+    if summary := run.summary(len(all_jobs) - len(jobs)):
+        sys.stdout.write(f"{summary}\n")
+        sys.stdout.flush()
     processes.import_modules()
     processors = len(os.sched_getaffinity(0))
     # Fork is safe: nothing is open here, and there is only one thread.
-    with ProcessPoolExecutor(min(len(jobs), processors), multiprocessing.get_context("fork")) as pool:
-        for future in as_completed([pool.submit(_run_job, judge, job) for job in jobs]):
-            outcome = future.result()
+    with ProcessPoolExecutor(min(len(all_jobs), processors), multiprocessing.get_context("fork")) as pool:
+        futures = {pool.submit(_timed_job, judge, job): job for job in jobs}
+        for future in as_completed(futures):
+            outcome, seconds = future.result()
+            run.record(str(futures[future]), seconds, has_passed=not outcome.errors)
             lines = [f"{'✖' if outcome.errors else '✔'} {outcome.line}", *(f"    {reason}" for reason in outcome.errors)]
             if outcome.errors and outcome.command:
                 lines.append(f"    to repeat: {outcome.command}")
@@ -54,6 +66,11 @@ def exit_status(main: Callable[[list[str]], int]) -> int:
     except MigrateError as error:
         sys.stderr.write(failures.screen(error, Terminal()))
         return error.exit
+
+
+def _timed_job(judge: Callable[[Job], Outcome], job: Job) -> tuple[Outcome, float]:
+    began = time.monotonic()
+    return _run_job(judge, job), time.monotonic() - began
 
 
 def _run_job(judge: Callable[[Job], Outcome], job: Job) -> Outcome:

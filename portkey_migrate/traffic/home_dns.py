@@ -70,7 +70,7 @@ def names_outlast_k3s(context: Context) -> CheckResult:
     """In an all-at-once migration, the downtime needs no name that only a DNS server on K3s resolves, and Talos gets `coredns-custom`."""
     plan = context.plan
     if plan.all_at_once is None or context.has_target or not plan.k3s_machines:
-        return skip("this is not an all-at-once migration", cluster="source")
+        return skip("no downtime of an all-at-once migration is ahead", cluster="source")
     assignment = read_assignment(context)
     problems = list(_custom_dns(context, assignment))
     servers = dns_servers(assignment)

@@ -10,8 +10,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.support.samples import sample_from_environment
-
 REPOSITORY = Path(__file__).parents[2]
 FILE = REPOSITORY / "tests" / "e2e" / "passes.json"
 PACKAGE = "portkey_migrate"
@@ -91,7 +89,7 @@ class Run:
 
     @classmethod
     def of(cls, suite, repository=REPOSITORY, file=FILE):
-        if not sample_from_environment().is_complete:
+        if os.environ.get("SAMPLE"):
             return cls(suite, "", frozenset(), file)
         tree = present_tree(repository)
         since = os.environ.get("SKIP_PASSED", "")
@@ -109,6 +107,6 @@ class Run:
     def summary(self, skipped):
         """What the record has done to this run, or ""."""
         notes = [f"{skipped} that have passed before were skipped."] if skipped else []
-        if not self.tree and sample_from_environment().is_complete:
+        if not self.tree and not os.environ.get("SAMPLE"):
             notes.append("No pass was recorded, because the package differs from each commit.")
         return " ".join(notes)

@@ -12,6 +12,14 @@ from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, T
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.text import duration
 
+#: JSON keeps the values of `what` that scripts compare. A screen shows these.
+_ON_SCREENS = {
+    "claim with replaced files": "PVC with replaced files",
+    "disk of K3s": "K3s disk",
+    "retained volume": "retained PV",
+    "the policy Retain of a volume": "the Retain policy of a PV",
+}
+
 
 class Listed(NamedTuple):
     """One thing that is removed or that stays."""
@@ -87,5 +95,5 @@ class Ending(NamedTuple):
 
 def _grouped(several: Sequence[Listed]) -> list[Block]:
     """One line for all that have the same place and kind."""
-    names = grouped(((listed.place, listed.what), listed.name) for listed in several)
+    names = grouped(((listed.place, _ON_SCREENS.get(listed.what, listed.what)), listed.name) for listed in several)
     return [Line(f"{place}, {what}: {', '.join(of_group)}", indent=4, prefix="- ") for (place, what), of_group in names.items()]

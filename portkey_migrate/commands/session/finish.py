@@ -64,10 +64,10 @@ _KINDS = {
     LABEL: "label of a namespace",
     EMPTY_NAMESPACE: "Namespace of a stand-in",
     KEPT_FILES: "replaced files",
-    OLD_FOLDER: "old directory of a PVC that moved to another node",
-    CLAIM: "PVC with replaced files",
-    RestorePolicy.kind: "the Retain policy of a PV",
-    **dict.fromkeys(DISKS, "K3s disk"),
+    OLD_FOLDER: "old directory of a PVC that has changed its node",
+    CLAIM: "claim with replaced files",
+    RestorePolicy.kind: "the policy Retain of a volume",
+    **dict.fromkeys(DISKS, "disk of K3s"),
 }
 #: The folders of state/ that only a move or a rollback reads.
 _FOLDERS = {"undo": "rollback runbooks", "charts": "downloaded charts"}
@@ -263,19 +263,19 @@ class Finisher:
         yield from (Listed(_TALOS, reason, name) for reason, name in not_from_git(context))
         for step, row in sent_steps(context):
             if isinstance(step, ForAddress) and row.change is not None and row.change.call == "create":
-                yield Listed(_TALOS, "for a moved IP address; put it in Git", _name(row.change.ref))
+                yield Listed(_TALOS, "for a moved address; put it in Git", _name(row.change.ref))
             elif isinstance(step, SnapshotFiles):
-                yield Listed("file server", "snapshots taken by your command", step.task)
+                yield Listed("file server", "snapshots by your command", step.task)
             elif isinstance(step, Blocklist) and row.change is not None:
                 yield Listed("Ceph", "blocklist entry, for a week", row.change.ref.name)
         settings, plan = self.connections.settings, self.plan
         if plan.all_at_once is not None:
             yield Listed("restic", "exports, with Secrets", plan.all_at_once.exports)
-        folders = {"etcd snapshots, with Secrets": plan.etcd_snapshots, "database dumps": plan.database_dumps}
+        folders = {"snapshots of etcd, with Secrets": plan.etcd_snapshots, "dumps of databases": plan.database_dumps}
         folders = {what: str(settings.folder(folder)) for what, folder in folders.items() if folder}
         folders["credentials and keys; keep them"] = str(settings.credentials(plan.name))
         yield from (Listed(_HERE, what, folder) for what, folder in folders.items() if Path(folder).is_dir())
-        yield Listed(_HERE, "credentials", "the K3s kubeconfig")
+        yield Listed(_HERE, "credentials", "the kubeconfig of K3s")
         yield Listed(_HERE, "the journal, which guard needs", str(self.state))
 
     def _in_the_clusters(self, changes: Sequence[Ref], context: Context) -> Iterator[Listed]:
@@ -294,7 +294,7 @@ class Finisher:
             yield from (Listed(_TALOS, f"{what}; keep it in your manifests", name) for what, name in added_for_the_zone(inventory, context))
             if inventory.copied and inventory.moves_alone:
                 yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)
-            yield from (Listed(_TALOS, "retained PV", f"of {volume.namespace}/{volume.claim}") for volume in inventory.reused)
+            yield from (Listed(_TALOS, "retained volume", f"of {volume.namespace}/{volume.claim}") for volume in inventory.reused)
             yield from (Listed(disk.target_node, "ExistingVolumeConfig, to keep in its configuration", f"for {disk}") for disk in inventory.disks)
             volumes = [f"{volume.volume} of {volume.namespace}/{volume.claim}" for volume in inventory.copied]
             # A volume on the disk of a converted machine ends with that disk. One on a file server or in Ceph does not.
@@ -302,9 +302,9 @@ class Finisher:
         kept = (ref for ref in kept_files(context) if ref not in changes and (ref.system == "target" or not machines))
         yield from (Listed(_PLACES[ref.system], _KINDS[KEPT_FILES], _name(ref)) for ref in kept)
         directories = directories_that_stay(context)
-        yield from (Listed(_PLACES[found.side], "directory of a volume that moved to another node", found.description) for found in directories)
+        yield from (Listed(_PLACES[found.side], "directory of a volume that has changed its node", found.description) for found in directories)
         yield from (Listed(_K3S, _KINDS[CLAIM], _name(ref)) for ref in stores(context, "source"))
-        yield from (Listed(_TALOS, "retained PV", ref.name) for ref, can_get_it in retained_volumes(context).items() if not can_get_it)
+        yield from (Listed(_TALOS, "retained volume", ref.name) for ref, can_get_it in retained_volumes(context).items() if not can_get_it)
         for machine in (machine for machine in machines if isinstance(machine, NodeInventory) and not machine.volume):
             is_erased = machine.hardware is not None and any(disk.has_k3s for disk in machine.hardware.erased_disks)
             advice = "" if is_erased else ". The K3s disk still has old data and Secrets, so erase it yourself"

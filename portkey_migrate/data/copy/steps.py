@@ -293,10 +293,14 @@ class CopyVolume(_OfPass):
             return self._after_loss(lost, status.get("cause", ""))
         return self._while_pending(status, context) or self._while_running(status, context)
 
+    def _cluster_of(self, side: str) -> str:
+        """Both Pods of a relocation are in one cluster."""
+        return CLUSTERS[self._pass.pod(side).system]
+
     def _status(self, change: Change, context: Context) -> Mapping[str, Any]:
         seen = context.get(change.ref)
         status = value_at(seen.object, "status") if change.compare(seen) == "after" else copies_of(context).status_before_sender(self._pass)
-        return status or {"lost": f"its Pod on {CLUSTERS[self.sender]} was deleted"}
+        return status or {"lost": f"its Pod on {self._cluster_of(self.sender)} was deleted"}
 
     def _after_error(self, status: Mapping[str, Any], change: Change, context: Context) -> CheckResult:
         reason = status["line"].get("reason", "")
@@ -312,7 +316,7 @@ class CopyVolume(_OfPass):
     def _while_pending(self, status: Mapping[str, Any], context: Context) -> CheckResult | None:
         """None when all Pods of the pass that exist have started."""
         if self.sender in status["pending"] and self.is_missing(context):
-            return block(f"PVC {self.namespace}/{self.claim} was deleted on {CLUSTERS[self.sender]}")
+            return block(f"PVC {self.namespace}/{self.claim} was deleted on {self._cluster_of(self.sender)}")
         pods = [pod for side in status["pending"] if (pod := pending_pod(context, self._pass.pod(side))) is not None]
         for pod in pods:
             if why := ClaimFailures.of(self._pass, context).give_up_claim(pod, context):
@@ -440,7 +444,7 @@ class CopyVolume(_OfPass):
         if reason != "no-connection":
             return warning or "the pass is starting"
         if context.seconds_since(f"began:{self.name}") < _USUAL_START:
-            return f"its Pod on {CLUSTERS[self._pass.receiver]} is starting"
+            return f"its Pod on {self._cluster_of(self._pass.receiver)} is starting"
         return f"{self._pass.service}: {warning}"
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:

@@ -62,7 +62,7 @@ class Exceptions:
             (self._acts_outside, "their controller can act outside the cluster, or Talos lacks it"),
             (self._serves_what_stays, "they exist for a component that Talos does not get"),
             (self._lacks_its_protection, "Talos would serve them without their protection"),
-            (self._grants_to_nobody, "whoever creates their ServiceAccount on Talos would get their rights"),
+            (self._grants_to_nobody, "whoever creates their account on Talos would get their rights"),
             (self._could_refuse_the_platform, "they could refuse the platform's own requests"),
         )
 

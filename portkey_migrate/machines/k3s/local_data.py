@@ -191,7 +191,7 @@ def _advice(context: Context, lost: Sequence[Data]) -> list[str | Fix]:
     of_apps = [mount for mount in mounts if mount.apps and any(data.name == mount.name for data in lost)]
     advice: list[str | Fix] = []
     if apps := sorted({mount.apps[0] for mount in of_apps}):
-        ways = "Set it to `copy` in an app with `method: copy`, or move it to another computer"
+        ways = "Set its `way` to `copy` in an app with `method: copy`, or move it to another computer"
         advice += [f"the data of {listed(apps, _SHOWN)} has to reach Talos. {ways}. This shows each `way`, and why an app is refused:"]
         advice += [Fix(to_copy="migrate inventory")]
     if others := [data for data in lost if all(data.name != mount.name for mount in of_apps)]:

@@ -218,7 +218,7 @@ def _name_server(context: Context, node: Node, address: str) -> Iterator[CheckRe
         ends_k3s = context.machine is not None and context.machine.is_last_server and not context.comes_later
         is_stopped = context.plan.moves_at_once or server == address or ends_k3s
         yield (block if is_stopped else warn)(
-            f"the DNS server {server} is on K3s, and Talos cannot download its images while K3s is stopped",
+            f"the DNS server {server} is on K3s, and Talos cannot download its images while that server is stopped",
             Fix("set another one in phases/migration.yaml", "machines: {nameserver: ADDRESS}"),
         )
 
@@ -350,7 +350,7 @@ def talos_gets_the_registries(context: Context, node: Node, address: str, _hardw
                 yield block(f"{node.name} needs a {kind} named {name}", fix)
         for name in asked:
             if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context)):
-                yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while K3s is stopped")
+                yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while it is stopped")
     yield ok(f"Talos lacks nothing from {file}")
 
 

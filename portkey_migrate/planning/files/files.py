@@ -49,7 +49,7 @@ from portkey_migrate.planning.talos.machine_settings import Setting, common_sett
 from portkey_migrate.systems.talos.documents import SCHEMATIC
 from portkey_migrate.systems.talos.network import K3S_PODS
 
-_IN_MEMORY = "Redis or Valkey has no PVC. cache: its keys may be lost. data (e.g. a queue): it gets a PVC first (docs/reference/special-apps.md)"
+_IN_MEMORY = "Redis or Valkey does not save to a PVC. cache: its keys may be lost. data (a queue): give it a PVC (docs/reference/special-apps.md)"
 _WIDTH = 100  # of a row that is written in one line
 _SMALLEST_DISK = 50  # GiB
 _ADDRESSES = "IP addresses for Services on Talos. Nothing else in your network may use them."

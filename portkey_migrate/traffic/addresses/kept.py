@@ -47,7 +47,7 @@ def addresses_are_kept(context: Context) -> CheckResult:
     """In an all-at-once migration, the ingress and every other Service have the same IP addresses on Talos, and Cilium opens their ports."""
     plan = context.plan
     if not context.talos_comes_in_the_downtime or not plan.k3s_machines:
-        return skip("this is not an all-at-once migration", cluster="source")
+        return skip("no downtime of an all-at-once migration is ahead", cluster="source")
     assignment = read_assignment(context)
     problems = [*_shared_ports(assignment), *_excluded_machines(plan)] if cilium.serves_at_nodes(plan) else []
     by_subject = grouped((_subject(ending.service, assignment, plan), ending) for ending in _endings(assignment, plan))

@@ -29,7 +29,7 @@ def test_talos_takes_over_the_address_of_k3s(tmp_path, monkeypatch):
         plan = yaml.safe_load(file.read_text())
         plan["target"]["takes-over-vip"] = "192.168.1.100"
         file.write_text(yaml.safe_dump(plan, sort_keys=False))
-        assert {("Proxmox", "K3s disk"), ("Proxmox", "Snapshot")} <= finish(operator)
+        assert {("Proxmox", "disk of K3s"), ("Proxmox", "Snapshot")} <= finish(operator)
         assert "has taken over 192.168.1.100" in (operator.state / "closing-report.md").read_text()
         assert "No object needs a repair" in said(operator.run_command("doctor", "--repair"))
 

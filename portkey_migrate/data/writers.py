@@ -70,7 +70,7 @@ def _quiet(context: Context, side: Side) -> CheckResult:
     if attached:
         watch = Ref(side, "VolumeAttachment", "", "")
         return not_yet(f"the volume is still attached to {', '.join(attached)}", watch=watch, waits_for="the volume to be detached", **values)
-    return ok("no Pod is left and the volume is detached", **values)
+    return ok("no Pod is left and the volume is detached" if inventory.volumes else "no Pod is left", **values)
 
 
 @check(

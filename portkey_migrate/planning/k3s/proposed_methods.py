@@ -111,8 +111,10 @@ class _Proposer:
             return f"{' and '.join(ending)} {'is' if len(ending) == 1 else 'are'} lost when K3s is decommissioned"
         if nodes := sorted(filter(None, set(map(only_node, copied)))):
             return f"its data is only on the disk of {', '.join(nodes)}"
+        if storages := sorted({storage_of(volume) for volume in copied if volume}):
+            return f"Talos cannot use its volumes on {', '.join(storages)}"
         if copied:
-            return f"Talos cannot use its volumes on {', '.join(sorted(set(map(storage_of, copied))))}"
+            return "its PVCs are not bound yet, so their storage is unknown"
         return f"on Talos, a PVC replaces {', '.join(folders)}"
 
     def _folders(self, app: AssignedApp) -> tuple[list[str], tuple[str, ...]]:

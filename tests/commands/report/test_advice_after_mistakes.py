@@ -39,6 +39,15 @@ def test_refusal_before_its_turn_does_not_replace_the_next_command_of_the_plan(s
     assert "metal3 is NotReady" in report_of(too_early(refused), now, only="app/speedtest").apps[-1].note
 
 
+@pytest.mark.parametrize("begun", ["handover-came-home", "in-the-soak"])
+def test_app_that_has_begun_before_its_phase_does_not_replace_the_next_command_of_the_plan(snapshots, now, begun):
+    *phases, app = snapshots["refused"]().subjects
+    snapshot = snapshots[begun]()
+    in_its_turn = replace(snapshot, subjects=[*phases, replace(snapshot.subjects[-1], phase=app.phase)])
+    assert report_of(in_its_turn, now).next[0][0].startswith("migrate advance app ")
+    assert [command for command, _ in report_of(in_a_later_phase(in_its_turn), now).next] == ["migrate advance"]
+
+
 def test_killed_rollback_is_called_a_rollback_and_is_not_said_to_run(snapshots, now):
     running = snapshots["handover-starting"]()
     (move,) = running.open

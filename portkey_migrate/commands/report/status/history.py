@@ -107,7 +107,7 @@ class History(NamedTuple):
         if row.done_at:
             result = answer.get("why") or str(answer.get("verdict") or "").replace("ok", "")
         elif has_ended and row.reply:
-            result = f"sent, but not completed, reply: {row.reply}"
+            result = "accepted, but not completed" if row.reply == "ok" else f"sent, but not completed, reply: {row.reply}"
         else:
             result = f"sent, result not confirmed yet, reply: {row.reply}" if row.reply else "sent, no reply"
         took = duration((row.done_at - row.sent_at).total_seconds()) if row.done_at and row.sent_at else "-"

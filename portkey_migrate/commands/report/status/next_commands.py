@@ -72,7 +72,7 @@ def _unfinished(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTran
 
 def _ready(statuses: Sequence[SubjectStatus], *, due: bool) -> Commands:
     for one in statuses:
-        if one.symbol == "‖" and one.subject.startswith("app/") and one.soaks != due:
+        if one.symbol == "‖" and one.subject.startswith("app/") and one.soaks != due and not one.is_early:
             typed = arguments(one.subject)
             if any(topic == WAITS_FOR_TALOS for topic, _ in one.facts):
                 return [(f"migrate rollback {typed}", "completes the rollback when Talos answers")]

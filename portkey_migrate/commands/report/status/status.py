@@ -58,7 +58,7 @@ class SubjectStatus(NamedTuple):
     strategy: str = ""
     trial: TrialResult | None = None  # of a prepared app
     stopped_by: str = ""  # the relocation for which an app is down
-    is_early: bool = False  # it has failed before its turn in the plan
+    is_early: bool = False  # it has failed, or has begun, before its turn in the plan
 
     @property
     def name(self) -> str:

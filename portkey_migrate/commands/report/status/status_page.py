@@ -12,6 +12,7 @@ from portkey_migrate.commands.report.status import app_facts, next_commands, ope
 from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackOutlook
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus, waiting_apps
 from portkey_migrate.core import soaks
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
@@ -45,7 +46,10 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     """
     moving = {move.transition.subject: OpenTransition(move.transition, move.rows) for move in snapshot.open}
     last = {subject: move.transition for subject, move in snapshot.last.items()}
-    known = {one.id: _MovesOfSubject(moving.get(one.id), last.get(one.id), snapshot.past.get(one.id)) for one in snapshot.subjects}
+    every = grouped((move.subject, move) for move in snapshot.moves)
+    known = {
+        one.id: _MovesOfSubject(moving.get(one.id), last.get(one.id), snapshot.past.get(one.id), every.get(one.id, ())) for one in snapshot.subjects
+    }
     rollbacks = serving.rollbacks(snapshot, guard)
     statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, rollbacks[subject.id]) for subject in snapshot.subjects]
     statuses = turns.without_early_refusals(statuses, only)
@@ -162,12 +166,13 @@ class _MovesOfSubject(NamedTuple):
     moving: OpenTransition | None
     last: Any
     past: Any
+    every: Sequence[Any]  # if the snapshot has all moves
 
     def moves(self) -> Sequence[Any]:
         """All moves if the history was loaded, else the latest ones."""
         if self.past is not None:
             return tuple(self.past.moves)
-        return [one for one in (self.last, self.moving.transition if self.moving else None) if one is not None]
+        return self.every or [one for one in (self.last, self.moving.transition if self.moving else None) if one is not None]
 
 
 def _subject_status(

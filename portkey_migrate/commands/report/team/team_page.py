@@ -84,7 +84,7 @@ class TeamPage(NamedTuple):
             out.append(f"{outage.app} was down {period}.")
         if self.users.earlier:
             out.append(f"The last 24 hours had {count(self.users.earlier, 'earlier downtime')}.")
-        return [*out, *(f"The move of {app} was undone and will be tried again." for app in self.users.undone)]
+        return [*dict.fromkeys(out), *(f"The move of {app} was undone, and it runs on K3s again." for app in self.users.undone)]
 
     @property
     def no_notice(self) -> str:
@@ -187,7 +187,7 @@ def _rollback(report: Report, k3s: K3s, last: SubjectStatus | None, plan: Plan |
     if has_ended:
         return ["No app can be rolled back, because `migrate finish` has ended the migration."]
     if all(app.serves != "Talos" for app in report.apps):
-        return ["No app runs on Talos yet."]
+        return ["No app runs on Talos at present."]
     if k3s.is_destroyed:
         return ["No app can be rolled back, because the K3s disks are destroyed."]
     return _limit_of_rollbacks(report, k3s, last, plan)

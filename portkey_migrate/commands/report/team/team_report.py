@@ -71,7 +71,7 @@ def _apps(page: TeamPage) -> Iterator[Block]:
     columns = (MARK_COLUMN, *map(Column, ("APP", "STATE", "SERVED BY", "SINCE", "DOWN")), Column("BACK TO K3S", folds=True), NOTE_COLUMN)
     rows = ((app, page.clock(app.since) if app.since else "") for app in page.begun)
     yield Table(columns, tuple((app.symbol, app.name, app.state, served_by(app), since, app.down, app.back, app.note) for app, since in rows))
-    states = {app.state for app in page.begun}
+    states = {app.state for app in page.begun if app.symbol in "‖✔"}  # any other app is leaving its state
     if meanings := [f"A {state} app {meaning}." for state, meaning in _MEANINGS.items() if state in states]:
         yield Line(" ".join(meanings))
     for app in page.begun:

@@ -47,9 +47,10 @@ def test_root_application_gets_its_commit(served_home):
     home, k3s = served_home("three-machines", "app-of-apps")
     home.init()
     task = ("task", "root-tolerates-a-pause")
-    lines = fix_of(home, "parent-applications-tolerate-a-pause", *task).partition("\n")[2]
+    fix = fix_of(home, "parent-applications-tolerate-a-pause", *task)
+    _, below_spec, below_policy = re.split(r"# below spec(?:\.syncPolicy)?:\n", fix)
     assert blocks(home, "app", "wiki") == {"gitops-pause-is-tolerated"}
-    k3s.merge(("Application", "argocd", "root"), {"spec": yaml.safe_load(lines)})
+    k3s.merge(("Application", "argocd", "root"), {"spec": {**yaml.safe_load(below_spec), "syncPolicy": yaml.safe_load(below_policy)}})
     assert blocks(home, *task) == blocks(home, "app", "wiki") == set()
 
 

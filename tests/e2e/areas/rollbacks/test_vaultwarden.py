@@ -41,8 +41,16 @@ def assert_report(case, state, side):
     (app,) = case.json("report")["apps"]
     assert (app["state"], app["serves"], app["downSince"]) == (state, side, None)
     assert case.served_by(URL) == {"source": "attic", "target": "cellar"}[side]
-    assert re.search(rf"(No app|none) is down.*\| vaultwarden \| {state} \| {'K3s' if side == 'source' else 'Talos'} \|", case.migrate("report"))
+    row = "No date yet" if state == "planned" else rf"{state} \| {'K3s' if side == 'source' else 'Talos'}"
+    assert re.search(rf"No app is down.*\| vaultwarden \| {row} \|", case.migrate("report"))
     return app
+
+
+def refusal(case):
+    """The app is advanced before its phase, so only its own page shows a refusal."""
+    assert_report(case, "planned", "source")
+    (app,) = case.json("status app vaultwarden")["apps"]
+    return app["note"]
 
 
 def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
@@ -53,7 +61,7 @@ def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
     before = objects(case)
     assert case.blocking_checks("app vaultwarden") == ["vm-snapshot-exists"]
     assert objects(case) == before
-    assert "vm-snapshot" in assert_report(case, "planned", "source")["note"]
+    assert "vm-snapshot" in refusal(case)
     case.migrate("advance task vm-snapshots -y")
     assert len(proxmox.vms[100].snapshots) == 1
 
@@ -61,7 +69,7 @@ def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
         before = objects(case)
         assert case.blocking_checks("app vaultwarden") == ["backup-is-fresh"]
         assert objects(case) == before
-        assert "backup" in assert_report(case, "planned", "source")["note"]
+        assert "backup" in refusal(case)
         assert case.accept_losses(case.migrate("preflight app vaultwarden", status=3)) == ["app/vaultwarden:volsync-backup"]
         assert "accepted by the plan: the newest backup is 96h old" in case.migrate("preflight app vaultwarden")
 

@@ -92,7 +92,7 @@ ROLE = (
     Rule((*_READ, "delete"), ("batch",), ("jobs",)),
     Rule((*_READ, "patch", "delete"), ("actions.github.com",), ("autoscalingrunnersets",)),
     Rule((*_READ, "patch", "delete"), ("k8s.mariadb.com",), ("mariadbs",)),
-    Rule((*_READ, "patch"), ("monitoring.coreos.com",), ("alertmanagers",)),
+    Rule((*_READ, "patch", "delete"), ("monitoring.coreos.com",), ("alertmanagers",)),
     Rule((*_READ, "create"), ("coordination.k8s.io",), ("leases",)),
     Rule(("patch", "delete"), ("coordination.k8s.io",), ("leases",), names=("portkey-migrate",)),
     Rule((*_READ, "create", "delete"), ("cilium.io",), ("ciliumloadbalancerippools",)),

@@ -20,17 +20,7 @@ clusters:
     argocd:
       apps: [speedtest, pairdrop, excalidraw, vaultwarden, homepage, dex, grafana, loki, actualbudget, esphome, navidrome, grocy, babybuddy, paperless,
              ollama, kanidm, zot, mosquitto, zigbee2mqtt, homeassistant, jellyfin, nextcloud, immich,
-             case10, global-secrets, renovate, k8s-runners, zerotier, external-dns, cloudflared]
-    objects:                                 # monitoring is installed with Helm, and its Alertmanager is stopped
-      - {apiVersion: v1, kind: Namespace, metadata: {name: monitoring-system}}
-      - apiVersion: monitoring.coreos.com/v1
-        kind: Alertmanager
-        metadata: {name: monitoring-system-kube-pro-alertmanager, namespace: monitoring-system}
-        spec: {replicas: 0, image: "quay.io/prometheus/alertmanager:v0.28.1"}
-      - apiVersion: monitoring.coreos.com/v1
-        kind: Prometheus
-        metadata: {name: monitoring-system-kube-pro-prometheus, namespace: monitoring-system}
-        spec: {replicas: 1, image: "quay.io/prometheus/prometheus:v3.4.0"}
+             case10, global-secrets, renovate, k8s-runners, zerotier, monitoring-system, external-dns, cloudflared]
 
 # The Zigbee stick, and the hosts that the resource mapping of its name knows.
 usb: {zigbee: {id: "10c4:ea60", host: mirkwood, mapped: [mirkwood, gondor]}}

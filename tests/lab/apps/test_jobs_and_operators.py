@@ -132,7 +132,7 @@ def test_prometheus_may_run_on_both_clusters(operator: Operator, world: Simulati
     name = "monitoring-system-kube-pro-alertmanager"
     operator.patch("source", "Alertmanager", "monitoring-system", name, {"spec": {"replicas": 0}})
     operator.wait(60)
-    operator.patch("target", "Alertmanager", "monitoring-system", name, {"spec": {"replicas": 1}})
+    operator.deploy("monitoring-system")
     operator.wait(100)
     assert on_both(world, "monitoring-system") == 0
     assert len(operator.pods("source", "monitoring-system", ready=True)) == 1

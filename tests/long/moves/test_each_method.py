@@ -12,12 +12,19 @@ pytestmark = pytest.mark.world("fork")
 WORLD = "portkey-apps"
 
 
-@pytest.mark.parametrize("app", ["home-automation", "immich", "nextcloud", "cloudflared"])
+@pytest.mark.parametrize("app", ["home-automation", "immich", "nextcloud", "monitoring-system"])
 def test_app_moves_without_data_loss(home: Path, tmp_path: Path, app: str) -> None:
     """Four apps of three folders, a database beside files, files on NFS, and an app of which only one cluster may run one."""
     document = rehearse(f"app/{app}", home=home, folder=tmp_path, world=WORLD)
     assert (document["verdict"], document["reasons"]) == ("clean", [])
     assert document["apps"][-1]["serves"] == "target"
+
+
+def test_tunnel_stays_on_k3s_while_talos_lacks_the_routes_behind_it(home: Path, tmp_path: Path) -> None:
+    """A rehearsal of one app leaves the others `planned`. In the plan, the tunnel moves after them."""
+    document = rehearse("app/cloudflared", home=home, folder=tmp_path, world=WORLD)
+    assert (document["verdict"], document["blocked_by"]) == ("blocked", ["tunnel-reaches-all-routes"])
+    assert document["apps"][-1]["serves"] == "source"
 
 
 @pytest.mark.parametrize("app", ["immich", "external-dns", "home-automation"])

@@ -94,7 +94,7 @@ MUTATIONS = [
     Mutation(
         "single app starts while it is prepared",
         change_recipe(without("fence-binding:target", "fence-on:target"), "singleton"),
-        LabRun("app/cloudflared", world=WORLD, to="protected"),
+        LabRun("app/renovate", world=WORLD, to="protected"),  # a CronJob counts at once, and a Pod only if it starts before it is scaled down
         ON_BOTH,
     ),
     Mutation(

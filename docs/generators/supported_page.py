@@ -19,7 +19,7 @@ _HEAD = """# Methods, tasks and versions
 
 Generated from the code by `make docs`. Do not edit this page.
 """
-_SCENARIOS = "`migrate lab break` and `migrate rehearse --scenario` take these names: "
+_SCENARIOS = "`migrate lab break FAULT` and the option `--scenario` of a rehearsal take these names: "
 _VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](../guides/platform.md#versions).
 For a component, the version is that of its chart, and a [copied](../guides/platform.md#the-copy) one keeps the version of K3s.
 The last column shows the newest version that

@@ -81,8 +81,14 @@ def _ready(statuses: Sequence[SubjectStatus], *, due: bool) -> Commands:
             is_open = any((phase.subject, phase.state) == (f"phase/{one.phase}", "open") for phase in statuses)
             has_wave = is_open and sum(other.symbol == "‖" and other.phase == one.phase and other.serves != "" for other in statuses) > 1
             forward = "migrate advance" if has_wave else f"migrate advance {typed}"
-            return [(forward, f"later: {one.note}" if one.soaks else "next step"), (back, "rolls back")]
+            return [(forward, _when(one)), (back, "rolls back")]
     return []
+
+
+def _when(app: SubjectStatus) -> str:
+    if app.has_failed:
+        return "after you have fixed the cause"
+    return f"later: {app.note}" if app.soaks else "next step"
 
 
 def _failed(statuses: Sequence[SubjectStatus]) -> Commands:

@@ -53,6 +53,7 @@ class SubjectStatus(NamedTuple):
     first: str = ""  # the state of a complete rollback
     soaks: bool = False  # only time opens its gate
     refused: bool = False  # a check has refused its latest move
+    has_failed: bool = False  # its latest move was rolled back automatically
     routed: str = ""  # like `serves`; for an app that is down, the cluster to which its route leads
     rollback_end: RollbackEnd | None = None  # since when it can no longer be rolled back without loss
     strategy: str = ""

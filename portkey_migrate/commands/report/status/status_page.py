@@ -174,6 +174,13 @@ class _MovesOfSubject(NamedTuple):
             return tuple(self.past.moves)
         return self.every or [one for one in (self.last, self.moving.transition if self.moving else None) if one is not None]
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether a failure has rolled the latest move back. A downtime that the operator has declined is none."""
+        if self.moving is not None or self.last is None:
+            return False
+        return self.last.by_itself and not self.last.gives_up_rollback and not is_declined_downtime(self.last.why)
+
 
 def _subject_status(
     snapshot: Any, subject: Any, known: _MovesOfSubject, now: datetime, tz: tzinfo | None, rollback: RollbackOutlook
@@ -207,6 +214,7 @@ def _subject_status(
         refused=bool(refused_by) or (moving is None and last is not None and last.outcome == "blocked"),
         routed=serving.CLUSTERS.get(subject.serves, "unknown") if is_app else "",
         rollback_end=rollback.end,
+        has_failed=known.has_failed,
         first=next(iter(snapshot.plan.get("kinds", {}).get(subject.kind, {}).get("first", ())), ""),
     )
 
@@ -315,8 +323,7 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
         return f"The rollback of {one.subject} has stopped and needs you. Its users stay on Talos."
     if parked:
         return f"The {_direction(moving)} of {one.subject} has stopped and needs you. It is unknown whether users can reach the app."
-    was_rolled_back = known.last is not None and known.last.by_itself and not known.last.gives_up_rollback
-    if moving is None and was_rolled_back and known.past is not None and not is_declined_downtime(known.last.why):
+    if known.has_failed and known.past is not None:
         from portkey_migrate.commands.report import failures
 
         down = failures.ended_downtime(known.moves(), known.last, one.budget, outages.connection_wait(known.last, known.past.rows))

@@ -35,13 +35,16 @@ SOURCE_HAS_ENDED = ("source-pods-have-ended",)
 OUTAGE_STATES = ("quiesced", "transferred", "started")
 
 
+def _start_is_switchover(inventory: AppInventory) -> bool:
+    """Whether users and callers on Talos reach the app as soon as it is ready. Each rollback after its start copies its files back (`CopyVolume`)."""
+    has_later_switchover = bool(inventory.relays) if inventory.has_relays else bool(inventory.hosts) and not inventory.called
+    return bool(inventory.copied or inventory.replicated) and not has_later_switchover
+
+
 def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
     """Checks before every attempt that the source does not write. After a crash an earlier result may be out of date."""
-    # Users and callers on Talos reach the app as soon as it is ready, so each rollback after this start copies its files back (`CopyVolume`).
-    has_later_switchover = bool(inventory.relays) if inventory.has_relays else bool(inventory.hosts) and not inventory.called
-    is_switchover = bool(inventory.copied or inventory.replicated) and not has_later_switchover
     checks = (*volumes.no_writer(inventory, "source"), *volumes.has_disks(inventory))
-    return scale("target", inventory, up=True, required_checks=checks, switchover=is_switchover)
+    return scale("target", inventory, up=True, required_checks=checks, switchover=_start_is_switchover(inventory))
 
 
 def keeps_claims(inventory: AppInventory) -> tuple[str, ...]:
@@ -89,10 +92,11 @@ def _confirm_downtime(app: App, inventory: AppInventory, note: str) -> Confirm:
     names = [f"{member.kind} {member.name}" for member in inventory.members]
     members = names[0] if len(names) == 1 else f"{len(names)} workloads"
     waiting = "{waiting}" if inventory.connections_can_wait else ""
+    switchover = "it starts on Talos" if _start_is_switchover(inventory) else "users reach Talos"
     return Confirm(
         f"{app.name} stops on K3s and starts on Talos ({members}). "
         f"Expected downtime: {{down}}, limit {as_in_a_plan(app.outage)}{waiting}. "
-        "If it fails before users reach Talos, it is rolled back automatically. "
+        f"If it fails before {switchover}, it is rolled back automatically. "
         f"To go back later: `migrate rollback app {app.name}`, {{requested_rollback}}. "
         f"A rollback {{rollback_keeps}}.{note} Continue?"
     )

@@ -52,6 +52,14 @@ def test_start_without_data_is_rolled_back_automatically() -> None:
     assert not any(item.switchover for item in steps if isinstance(item, Step))
 
 
+def test_question_promises_no_automatic_rollback_of_a_start_that_is_the_switchover() -> None:
+    def question(inventory):
+        return next(item for item in chain.from_iterable(METHOD.forward(APP, inventory).values()) if isinstance(item, Confirm)).question
+
+    assert "If it fails before users reach Talos, it is rolled back automatically." in question(COPIED)
+    assert "If it fails before it starts on Talos, it is rolled back automatically." in question(replace(COPIED, hosts=(), relays=()))
+
+
 def test_device_is_asked_back_before_the_app_starts_on_k3s() -> None:
     names = rollback_after("copy-last:source/vaultwarden", app=replace(APP, while_stopped={"talos": "Is it there?", "k3s": "Is it back?"}))
     assert names.index("undo-copy-last:source/vaultwarden") < names.index("question") < names.index("undo-scale-to-0:source/vaultwarden")

@@ -82,9 +82,8 @@ class ByHand:
         self.kubectl(source, "scale", "deployment", self.app, "--replicas=0")
         wait_for("the end of the Pod", lambda: not self.kubectl(source, "get", "pods", f"--selector=app={self.app}", "--output=name"))
         self.done("stopped")
-        self._copy()
-        assert self.kubectl(source, "exec", "copy", "--", "sh", "-c", CHECKSUMS) == self.kubectl(target, "exec", "copy", "--", "sh", "-c", CHECKSUMS)
-        self.done("copied and compared")
+        self.transfer()
+        self.done("transferred")
         for cluster in self.case.clusters:
             self.kubectl(cluster, "delete", "pod", "copy", "--wait=false")
         self.kubectl(target, "scale", "deployment", self.app, "--replicas=1")
@@ -92,6 +91,11 @@ class ByHand:
         self.done("started")
         self.case.site.set_address(f"{self.app}.home.arpa", target.machine.address)
         self.done("the name has the address of Talos")
+
+    def transfer(self):
+        source, target = self.case.clusters
+        self._copy()
+        assert self.kubectl(source, "exec", "copy", "--", "sh", "-c", CHECKSUMS) == self.kubectl(target, "exec", "copy", "--", "sh", "-c", CHECKSUMS)
 
     def _copy(self):
         read, write = (

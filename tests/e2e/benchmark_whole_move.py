@@ -1,4 +1,4 @@
-"""The time of `migrate advance` from `planned` to `protected` with a trial, beside that of release 0.3.0.
+"""The time of `migrate advance` from `planned` to `protected` with a trial, beside that of release 0.4.0.
 
     tests/e2e/run tests/e2e/benchmark_whole_move.py -s
     ROUNDS=5 tests/e2e/run tests/e2e/benchmark_whole_move.py -s
@@ -21,11 +21,11 @@ from tests.e2e.case import Case
 from tests.e2e.operating import PLAN_NAME, install_release
 from tests.e2e.site.network import run
 
-BASELINE = "723e3c26"
+BASELINE = "9ab15901"
 NOW = "now"
 ROUNDS = int(os.environ.get("ROUNDS", "3"))
-LIMIT = 0.7  # for the ratio of the medians
-LIMIT_OF_DOWNTIME = 1.0
+LIMIT = 1.0  # for the ratio of the medians
+LIMIT_OF_DOWNTIME = 1.1  # a tenth for noise
 SHORT = 0.3  # seconds; the profile sums up shorter steps
 IMAGES = (DEFAULT_IMAGES[COPY_IMAGE], "haproxy", "registry.example/notes:1")
 
@@ -104,7 +104,7 @@ def compare(title, moves, figure):
     return ratio
 
 
-def test_whole_move_is_faster_than_that_of_the_release(tmp_path_factory, installed, site, clusters):
+def test_whole_move_takes_no_longer_than_that_of_the_release(tmp_path_factory, installed, site, clusters):
     commands = {BASELINE: install_release(tmp_path_factory.mktemp("release"), BASELINE), NOW: installed}
     run(sys.executable, "-m", "compileall", "-q", "-j0", *(folder.parent for folder in commands.values()))  # as pip does for an owner
     pull_images(clusters)

@@ -115,7 +115,7 @@ def test_unusable_disk_is_refused_while_k3s_runs(conversion, reason):
 
 
 @pytest.mark.parametrize("disks", [[hardware.k3s_disk(), hardware.empty_disk()]])
-@pytest.mark.parametrize(("change", "reason"), [({"format": "ext4"}, "is not empty any more"), ({"serial": "S9", "wwid": ""}, "will not find")])
+@pytest.mark.parametrize(("change", "reason"), [({"format": "ext4"}, "is not empty any more"), ({"serial": "S9", "wwid": ""}, "cannot identify")])
 def test_disk_that_has_changed_since_is_not_erased(conversion, talos, change, reason):
     move = conversion(install_disk="/dev/sdb")
     talos.disks[1] = replace(talos.disks[1], **change)
@@ -374,4 +374,4 @@ def test_printed_command_works_and_other_secrets_are_named_as_the_reason(convers
     system = move.context.systems["talos"]
     system.send(Change(MakeSecrets().ref(move.context), None, {}), Observation(None), "1.1#2")
     move.context.systems["talos"] = connect_talos(move.talos, move.context.plan, tmp_path)
-    assert re.search(r"shed .*different secrets", move.check("talos-runs-from-its-disk").message)
+    assert re.search(r"shed .*not made from the secrets", move.check("talos-runs-from-its-disk").message)

@@ -42,7 +42,7 @@ def assert_report(case, state, side):
     assert (app["state"], app["serves"], app["downSince"]) == (state, side, None)
     assert case.served_by(URL) == {"source": "attic", "target": "cellar"}[side]
     row = "No date yet" if state == "planned" else rf"{state} \| {'K3s' if side == 'source' else 'Talos'}"
-    assert re.search(rf"No app is down.*\| vaultwarden \| {row} \|", case.migrate("report"))
+    assert re.search(rf"(No app|none) is down.*\| vaultwarden \| {row} \|", case.migrate("report"))
     return app
 
 

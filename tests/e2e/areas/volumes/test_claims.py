@@ -35,7 +35,7 @@ def test_statefulset_never_loses_its_claim(case):
     spec = source.get(CLAIM)["spec"]
     replace_claim(source, {key: value for key, value in spec.items() if key != "volumeName"})
     refusal = case.migrate("rollback app ledger -y", status=3)
-    assert "claims-have-their-volumes: PVC ledger/data-ledger-0 on K3s has no volume" in refusal
+    assert "claims-have-their-volumes: PVC ledger/data-ledger-0 on K3s has no PV" in refusal
     assert f"create the PVC again with `volumeName: {spec['volumeName']}`" in refusal
     assert case.served_by("http://ledger.home.arpa/") == "cellar"
 

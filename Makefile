@@ -57,7 +57,7 @@ e2e: ## The suites with real programs: SUITE=clusters|conformance|services or AR
 	$(foreach name,$(filter-out $(AREAS),$(AREA)),$(error There is no area "$(name)". AREA takes one or several of: $(AREAS)))
 	+@$(call run-suites,$(if $(AREA),clusters,$(E2E_SUITES)))
 
-proved: $(READY) ## How much of the long suites has passed on this code; SUITE=NAME lists the rest
+proved: .venv/.browser-ready ## How much of the long suites has passed on this code; SUITE=NAME lists the rest
 	@$(BIN)/python -m tests.passes $(SUITE)
 
 # For macOS, mypy reads only the files that call the system, which takes a fraction of the time. It lacks the types from the other files, so

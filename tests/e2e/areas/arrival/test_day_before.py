@@ -10,6 +10,7 @@ import pytest
 
 from tests.e2e.areas.evenings import test_all_at_once
 from tests.e2e.areas.workloads.test_ordinary_apps import download, import_image
+from tests.e2e.judge.users import ask
 from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.waiting import wait_for
 
@@ -53,12 +54,18 @@ def push_as_printed(home, printed):
         run("ctr", f"--address={socket}", "--namespace=k8s.io", *words)
 
 
+def wait_for_the_new_pod(k3s):
+    """Traefik answers with 503 for a moment after the rollout has ended."""
+    k3s.kubectl("rollout", "status", "--namespace=meter", "deployment/meter")
+    wait_for("an answer of the new Pod", lambda: ask("GET", "http://meter.home.arpa/healthz").status == 200)
+
+
 def use_the_pushed_image(k3s):
     login = f"--docker-server={REGISTRY}", "--docker-username=owner", f"--docker-password={PASSWORD}"
     k3s.kubectl("create", "secret", "docker-registry", "login", "--namespace=meter", *login)
     pods = {"imagePullSecrets": [{"name": "login"}], "containers": [{"name": "web", "image": f"{REGISTRY}/meter:1", "imagePullPolicy": "Always"}]}
     k3s.kubectl("patch", "--namespace=meter", "deployment/meter", f"--patch={json.dumps({'spec': {'template': {'spec': pods}}})}")
-    k3s.kubectl("rollout", "status", "--namespace=meter", "deployment/meter")
+    wait_for_the_new_pod(k3s)
 
 
 def test_each_refusal_ends_with_its_remedy(home, repositories):
@@ -99,7 +106,7 @@ def test_each_refusal_ends_with_its_remedy(home, repositories):
     assert re.search(r"registries-have-the-images: .*Deployment meter.* not found", printed)
     push_as_printed(home, printed.replace("REGISTRY/meter:1", "REGISTRY/meter:2"))
     k3s.kubectl("set", "image", "--namespace=meter", "deployment/meter", f"web={REGISTRY}/meter:2")
-    k3s.kubectl("rollout", "status", "--namespace=meter", "deployment/meter")
+    wait_for_the_new_pod(k3s)
     home.do("advance app meter")
 
     verdicts = {result["check"]: result["verdict"] for result in home.json("preflight task begin-downtime")["checks"]}

@@ -40,11 +40,11 @@ def test_disk_with_a_volume_is_kept_and_a_vm_with_one_needs_the_name_of_the_plan
 
         refused = operator.run_command("rollback", "node", "metal3", "-y", "--confirm", "another")
         assert (refused.code, operator.states()["node/metal3"]) == (3, "joined"), refused
-        assert "may have the only copy of volume recordings-metal3" in (tmp_path / "typed").read_text()
+        assert "may have the only copy of PV recordings-metal3" in (tmp_path / "typed").read_text()
         succeeds(operator, "rollback node metal3 --confirm portkey -y")
 
         shown = succeeds(operator, "rollback node metal2 -y")
-        assert f"{TALOS_DISK} stays as unused1 of VM 104: the Talos disk of metal2 may have the only copy of volume recordings-metal2." in shown
+        assert f"{TALOS_DISK} stays as unused1 of VM 104: the Talos disk of metal2 may have the only copy of PV recordings-metal2." in shown
         assert "qm set 104 --delete unused1" in shown
 
 

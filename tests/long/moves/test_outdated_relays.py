@@ -102,7 +102,7 @@ def test_refresh_ends_after_kills_without_a_failed_request(tmp_path, command):
     with home(tmp_path) as (blog, _):
         replicas, plan = blog.get(K3S, "ReplicaSet", "pm-relay-blog")["spec"]["replicas"], blog.operator.home / "phases" / "migration.yaml"
         plan.write_text(f"{plan.read_text()}\nconnection-wait: 1m\n")
-        assert "pm-entrance@source has other settings" in blog.expect(0, "guard")
+        assert "pm-entrance@source has different settings" in blog.expect(0, "guard")
         add_port(blog, TALOS)
         for last in range(2, 16, 2):
             points = itertools.count(1)
@@ -140,7 +140,7 @@ def test_relays_of_a_release_are_refreshed_and_rolled_back(name, tmp_path, monke
     point = next(point for point in replay.points() if str(point) == name)
     with replay.operator_at(point, tmp_path, monkeypatch) as operator:
         owner = Owner(operator, "")
-        assert "pm-entrance@target has other settings" in owner.expect(0, "guard")
+        assert "pm-entrance@target has different settings" in owner.expect(0, "guard")
         owner.expect(0, "refresh -y")
         assert "✔" not in owner.expect(0, "refresh -y")
         outcomes.roll_back_to_the_beginning(operator, point)

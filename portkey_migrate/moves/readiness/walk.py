@@ -17,6 +17,8 @@ from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.readiness.turns import Turn
 from portkey_migrate.moves.subjects.entry_checks import run_check
 
+_AS_PLANNED = "app-is-as-planned"
+
 
 def walk(turn: Turn, is_wanted: Callable[[CheckDefinition], bool] = lambda _: True, timed_out: set[str] | None = None) -> Iterator[CheckRecord]:
     """The result of each wanted check that can be decided before this turn. `timed_out`: as for `run_checks`."""
@@ -38,13 +40,15 @@ def walk(turn: Turn, is_wanted: Callable[[CheckDefinition], bool] = lambda _: Tr
 def refusal(turn: Turn, error: Blocked) -> CheckRecord:
     """A refusal to read or to plan a subject, as a failed check."""
     result = error.result or block(error.what, error.advice or [Fix(to_copy=str(hint)) for hint in error.hints])
-    return CheckRecord(turn.subject.id, error.check or "app-is-as-planned", result, turn.subjects.ports.clock.now())
+    return CheckRecord(turn.subject.id, error.check or _AS_PLANNED, result, turn.subjects.ports.clock.now())
 
 
 def causes_of(record: CheckRecord) -> set[str]:
     """The ids of what a result is about. Two refusals that share one need the same remedy, so the first stands for both."""
     check = registry.CHECKS.get(record.check)
-    return {record.check, *record.result.causes, *(check.causes if check is not None else ())}
+    # A node or a task that cannot be read is refused under the same id as an app, but needs another remedy.
+    own = "item-is-as-planned" if record.check == _AS_PLANNED and not record.subject.startswith("app/") else record.check
+    return {own, *record.result.causes, *(check.causes if check is not None else ())}
 
 
 def _next_checks(turn: Turn, context: Context) -> list[CheckDefinition]:

@@ -54,6 +54,36 @@
 - block app/zot app-is-as-planned
 - exit 3
 - warn node/metal3 plan-can-finish
+9ab15901/shipped:
+- block app/actualbudget app-is-as-planned
+- block app/babybuddy app-is-as-planned
+- block app/case10 app-is-as-planned
+- block app/cloudflared app-is-as-planned
+- block app/dex app-is-as-planned
+- block app/esphome app-is-as-planned
+- block app/global-secrets app-is-as-planned
+- block app/grafana app-is-as-planned
+- block app/grocy app-is-as-planned
+- block app/home-automation app-is-as-planned
+- block app/homepage app-is-as-planned
+- block app/immich app-is-as-planned
+- block app/jellyfin app-is-as-planned
+- block app/k8s-runners app-is-as-planned
+- block app/kanidm app-is-as-planned
+- block app/loki app-is-as-planned
+- block app/monitoring-system app-is-as-planned
+- block app/navidrome app-is-as-planned
+- block app/nextcloud app-is-as-planned
+- block app/ollama app-is-as-planned
+- block app/paperless app-is-as-planned
+- block app/renovate app-is-as-planned
+- block app/zerotier app-is-as-planned
+- block app/zot app-is-as-planned
+- exit 3
+- warn node/metal2 app-is-as-planned
+- warn node/metal3 talos-etcd-is-healthy
+- warn node/metal3 talos-secrets-fit
+- warn node/metal3 vm-id-is-free
 9ab15901/relocation:
 - exit 0
 - warn app/notes backup-is-fresh

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -430,7 +431,7 @@ def result_document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]
         app["waits"] = waits_during_outages(rehearsal.commands, f"app/{app['name']}")
         app["state"] = app_with_state["state"]
     stats = rehearsal.lab.ask("stats")
-    reasons = [*judgement["reasons"], *rehearsal.dead_ends, *dict.fromkeys(map(_failure_text, unexpected_failures(rehearsal)))]
+    reasons = [*judgement["reasons"], *rehearsal.dead_ends, *_failure_texts(rehearsal)]
     if subject in moving and not rehearsal.blocked_by:
         reasons.append(f"{subject} has an unfinished transition")
     outcome = "blocked" if rehearsal.blocked_by and not reasons else "not-clean" if reasons else "clean"
@@ -463,6 +464,12 @@ def document_of(judgement: dict[str, Any], stats: dict[str, Any], fingerprint: A
         "wall_seconds": 0.0,
         "api_calls": stats["api_calls"],
     }
+
+
+def _failure_texts(rehearsal: RunningRehearsal) -> list[str]:
+    """Each failure once. A repeated command fails at the same place, but can have waited for another number of seconds."""
+    texts = map(_failure_text, unexpected_failures(rehearsal))
+    return [*{re.sub(r"\d+ s\b", "", text): text for text in texts}.values()]
 
 
 def _failure_text(result: CommandResult) -> str:

@@ -46,11 +46,11 @@ def test_machines_and_platform_move_in_the_world_itself(plan, world, tmp_path):
 
 @pytest.mark.parametrize(("world", "strategy"), [("portkey-start", "rolling")])
 def test_rehearsal_says_once_why_a_command_has_failed(plan, world, tmp_path):
-    """Talos gets no StorageClass for Ceph."""
+    """A task waits for a state that never comes, and each attempt names another duration."""
     phase = plan / "phases" / "2-platform.yaml"
-    phase.write_text(phase.read_text().replace("      - StorageClass/ceph-block\n", ""))
+    phase.write_text(phase.read_text().replace("=Connected", "=Conected"))
     (reason,) = rehearse("all", home=plan, world=world, folder=tmp_path / "run")["reasons"]
-    assert "the default StorageClass has created no volume" in reason
+    assert "timed out waiting for the condition on cephclusters/rook-ceph" in reason
 
 
 @pytest.mark.parametrize("is_agent", [False, True])

@@ -86,7 +86,7 @@ def test_sender_ends_with_the_pod_of_the_app_but_not_in_the_downtime(case):
     case.source.wait_for_workloads("ledger")
     case.site.set_address("ledger.home.arpa", case.source.machine.address)
     case.init(ledger={"method": "copy", "called": False, "volumes": {"ledger/ledger": {"storage-class": "absent"}}})
-    assert "claim ledger: ExternalProvisioning" in case.migrate("advance app ledger --to prepared -y", status=3)
+    assert "PVC ledger: ExternalProvisioning" in case.migrate("advance app ledger --to prepared -y", status=3)
 
     case.edit("apps.yaml", {"apps": {"ledger": {"volumes": {"ledger/ledger": {"storage-class": "local-path"}}}}})
     case.migrate("advance app ledger --to prepared -y")

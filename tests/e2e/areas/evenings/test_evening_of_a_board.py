@@ -41,7 +41,7 @@ def test_old_card_is_the_way_back_and_a_used_one_is_refused(one_board):
     stop_after_the_installation(home)
     question = home.question_with("All apps stop now")
     assert "metal-arm64.raw.xz" in question
-    assert "claim media-var-media" in question
+    assert "PVC media-var-media" in question
     home.do("rollback all")
     home.judge.wait_for_requests()
     assert home.served_by("http://notes.home.arpa/") == NAME

@@ -87,7 +87,7 @@ def test_downtime_with_a_large_volume_is_short_beside_moves_by_hand(case):
         for way in ("migrate", *LIMITS):
             fill(case.source.volume_folder(f"{way}-{number}", f"{way}-{number}"))
     show(f"The files rest for {AT_REST:.0f} s.")
-    time.sleep(AT_REST)
+    time.sleep(AT_REST)  # the last pass rereads a file with a younger ctime, and no program can set a ctime
     seconds = defaultdict(list)
     for number in numbers:
         seconds["tar"].append(downtime_by_hand(ByHand(case, f"tar-{number}")))

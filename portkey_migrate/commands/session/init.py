@@ -28,7 +28,7 @@ from portkey_migrate.core.model import API_VERSION, Cluster, Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, TALOS_RUNS
 from portkey_migrate.core.plan import document
-from portkey_migrate.core.plan.entries import NAME
+from portkey_migrate.core.plan.entries.values import NAME
 from portkey_migrate.core.plan.home import shared_file
 from portkey_migrate.core.plan.loader import draft_app, texts_at
 from portkey_migrate.core.text import count, listed, shell_line

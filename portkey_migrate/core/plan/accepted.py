@@ -7,7 +7,9 @@ from dataclasses import replace
 
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.findings import Acceptance
-from portkey_migrate.core.plan.entries import AppsFile, MigrationFile, PhaseFile
+from portkey_migrate.core.plan.entries.apps import AppsFile
+from portkey_migrate.core.plan.entries.migration import MigrationFile
+from portkey_migrate.core.plan.entries.phase import PhaseFile
 
 #: In `accept` of a phase, this name stands for what the check of the same name finds.
 ORDER_WORKS = "plan-can-finish"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from portkey_migrate.core.model import Node, Plan
 from portkey_migrate.core.plan import document, home
-from portkey_migrate.core.plan.entries import MigrationFile
+from portkey_migrate.core.plan.entries.migration import MigrationFile
 from portkey_migrate.core.plan.validation import validate
 
 

@@ -9,7 +9,10 @@ import json
 import sys
 from typing import Any
 
-from portkey_migrate.core.plan.entries import AppsFile, Entry, MigrationFile, PhaseFile
+from portkey_migrate.core.plan.entries.apps import AppsFile
+from portkey_migrate.core.plan.entries.migration import MigrationFile
+from portkey_migrate.core.plan.entries.phase import PhaseFile
+from portkey_migrate.core.plan.entries.values import Entry
 
 FILES: dict[str, type[Entry]] = {"migration": MigrationFile, "apps": AppsFile, "phase": PhaseFile}
 

@@ -41,23 +41,9 @@ from portkey_migrate.core.plan import names as plan_names
 from portkey_migrate.core.plan.accepted import ORDER_WORKS, with_acceptances
 from portkey_migrate.core.plan.document import KEY, Document, Loc
 from portkey_migrate.core.plan.drafts import with_stand_ins
-from portkey_migrate.core.plan.entries import (  # fmt: skip
-    MESSAGE_KINDS,
-    PRODUCTS,
-    AppEntry,
-    AppsFile,
-    DatabaseEntry,
-    Defaults,
-    DestinationEntry,
-    ItemEntry,
-    MachineEntry,
-    MigrationFile,
-    NodeEntry,
-    PhaseFile,
-    SelectorEntry,
-    SourceEntry,
-    TargetEntry,
-)
+from portkey_migrate.core.plan.entries.apps import AppEntry, AppsFile, DatabaseEntry, Defaults, SelectorEntry
+from portkey_migrate.core.plan.entries.migration import MESSAGE_KINDS, PRODUCTS, MachineEntry, MigrationFile, NodeEntry, SourceEntry, TargetEntry
+from portkey_migrate.core.plan.entries.phase import DestinationEntry, ItemEntry, PhaseFile
 from portkey_migrate.core.plan.faults import Fault, did_you_mean, messages
 from portkey_migrate.core.plan.names import Names
 from portkey_migrate.core.plan.order import Order, PlannedItem

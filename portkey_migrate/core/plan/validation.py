@@ -10,7 +10,7 @@ from pydantic import ValidationError
 
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.plan.document import KEY, Document, Loc, Undecided
-from portkey_migrate.core.plan.entries import Entry, RemovedItem
+from portkey_migrate.core.plan.entries.values import Entry, RemovedItem
 from portkey_migrate.core.plan.faults import Fault, describe, did_you_mean
 
 M = TypeVar("M", bound=Entry)

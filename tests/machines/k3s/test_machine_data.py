@@ -8,7 +8,7 @@ import yaml
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Volume
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
-from portkey_migrate.core.plan.entries import LeaveBehindEntry
+from portkey_migrate.core.plan.entries.migration import LeaveBehindEntry
 from portkey_migrate.moves.registry import check_by_id
 from tests.machines.k3s.three_servers import NODE, SERVERS, Home, pod, server
 from tests.support.speedtest import INVENTORY, make_object

@@ -468,8 +468,12 @@ def document_of(judgement: dict[str, Any], stats: dict[str, Any], fingerprint: A
 
 def _failure_texts(rehearsal: RunningRehearsal) -> list[str]:
     """Each failure once. A repeated command fails at the same place, but can have waited for another number of seconds."""
-    texts = map(_failure_text, unexpected_failures(rehearsal))
-    return [*{re.sub(r"\d+ s\b", "", text): text for text in texts}.values()]
+    latest = {}
+    for result in unexpected_failures(rehearsal):
+        text = _failure_text(result)
+        without_seconds = re.sub(r"\d+ s\b", "", text)
+        latest[without_seconds] = text
+    return list(latest.values())
 
 
 def _failure_text(result: CommandResult) -> str:

@@ -52,7 +52,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     }
     rollbacks = serving.rollbacks(snapshot, guard)
     statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, rollbacks[subject.id]) for subject in snapshot.subjects]
-    statuses = turns.without_early_refusals(statuses, only)
+    statuses = turns.with_early_ones_set_aside(statuses, only)
     statuses = [one if one.subject in moving else _with_trial(one, snapshot.trials.get(one.subject), now, tz) for one in statuses]
     serving_: dict[str, int] = Counter()
     for serves, states in snapshot.serving.items():

@@ -8,7 +8,7 @@ from itertools import takewhile
 from portkey_migrate.commands.report.status.status import SubjectStatus
 
 
-def without_early_refusals(statuses: Sequence[SubjectStatus], only: str) -> list[SubjectStatus]:
+def with_early_ones_set_aside(statuses: Sequence[SubjectStatus], only: str) -> list[SubjectStatus]:
     """`statuses`: in the order of the plan. `only`: the subject of the page, which keeps its refusal."""
     phases = [one for one in statuses if one.subject.startswith("phase/")]
     ahead = [phase for phase in phases if phase.state in ("pending", "open")]
@@ -27,7 +27,8 @@ def without_early_refusals(statuses: Sequence[SubjectStatus], only: str) -> list
 
 
 def _after(current: set[str], phases: Sequence[SubjectStatus]) -> set[str]:
-    """The pending phases that follow the current ones. None, if the owner has begun no phase and moves apps only by name."""
+    """The pending phases that follow the current ones. The set is empty if the owner has begun no phase and moves apps only by name."""
     if all(phase.state == "pending" for phase in phases):
         return set()
-    return {phase.name for phase in takewhile(lambda phase: phase.name not in current, reversed(phases)) if phase.state == "pending"}
+    following = takewhile(lambda phase: phase.name not in current, reversed(phases))
+    return {phase.name for phase in following if phase.state == "pending"}

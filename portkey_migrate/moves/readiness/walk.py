@@ -21,7 +21,7 @@ _AS_PLANNED = "app-is-as-planned"
 
 
 def walk(turn: Turn, is_wanted: Callable[[CheckDefinition], bool] = lambda _: True, timed_out: set[str] | None = None) -> Iterator[CheckRecord]:
-    """The result of each wanted check that can be decided before this turn. `timed_out`: as for `run_checks`."""
+    """The result of each wanted check that can be decided before this turn. `timed_out`: as for `run_check`."""
     subject = turn.subject
     life = turn.subjects.full_lifecycle(subject)
     if subject.state in life.one_way or turn.subjects.lifecycle(subject).next(subject.state) in life.one_way:

@@ -43,21 +43,19 @@ def fix_comment(text: str) -> list[Fix]:
     return [Fix(to_copy=line) for line in lines]
 
 
-def run_checks(
-    context: Context, subject: str, definitions: Sequence[checks.CheckDefinition], say: EventHandler, timed_out: set[str] | None = None
-) -> list[CheckRecord]:
-    """Runs each check once. They share the results of LIST calls, so the number of calls does not grow with the number of checks.
-
-    `timed_out`: for a command with many subjects. It collects the checks whose wait has ended without a result, and these do not wait again.
-    """
+def run_checks(context: Context, subject: str, definitions: Sequence[checks.CheckDefinition], say: EventHandler) -> list[CheckRecord]:
+    """Runs each check once. They share the results of LIST calls, so the number of calls does not grow with the number of checks."""
     now = context.now()  # one time for all, since they see the same state
-    return [run_check(context, subject, check, now, say, timed_out=timed_out) for check in definitions]
+    return [run_check(context, subject, check, now, say) for check in definitions]
 
 
 def run_check(
     context: Context, subject: str, check: checks.CheckDefinition, now: datetime, say: EventHandler, *, timed_out: set[str] | None = None
 ) -> CheckRecord:
-    """Runs one check and reports its result."""
+    """Runs one check and reports its result.
+
+    `timed_out`: for a command with many subjects. It collects the checks whose wait has ended without a result, and these do not wait again.
+    """
     result = check.weigh(counting_on_tasks(context, check.settled_by_tasks, _result_of(context, check, set() if timed_out is None else timed_out)))
     uid = context.identity.get(check.reads[0] if check.reads else "", ("", ""))[0]
     event: events.Result = {"event": "check", "subject": subject, "name": check.id, "verdict": result.verdict, "why": result.message, "took": 0.0}

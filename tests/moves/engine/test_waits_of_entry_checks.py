@@ -5,7 +5,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model.results import not_yet
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.subjects.entry_checks import MAX_WAIT, run_checks
+from portkey_migrate.moves.subjects.entry_checks import MAX_WAIT, run_check
 from tests.support.fake_clock import FakeClock
 
 
@@ -21,6 +21,6 @@ def test_check_that_has_timed_out_blocks_the_next_subjects_at_once(monkeypatch):
     context = Context("app/blog", "", clock, {}, None, None, migration=NothingBegun(), plan=None)
     began = clock.monotonic()
     timed_out = set()
-    records = [run_checks(context, f"app/{name}", [check], lambda _: None, timed_out)[0] for name in ("blog", "notes", "wiki")]
+    records = [run_check(context, f"app/{name}", check, clock.now(), lambda _: None, timed_out=timed_out) for name in ("blog", "notes", "wiki")]
     assert [record.result.verdict for record in records] == ["block"] * 3
     assert round(clock.monotonic() - began) == MAX_WAIT

@@ -96,3 +96,7 @@ def test_each_suite_of_the_makefile_is_counted_and_recorded(repo):
     makefile = Path(repo, "Makefile").read_text()
     suites = " ".join(re.findall(r"^\w+_SUITES := (.+)", makefile, re.MULTILINE)).split()
     assert {*suites, "clusters/kube-proxy"} == proved.SUITES.keys() >= json.loads(record.FILE.read_text()).keys()
+
+
+def test_name_is_the_same_in_each_checkout():
+    assert name_of(f"test_a.py::test_b[{record.REPOSITORY}/tests/plan.yaml]") == "test_a.py::test_b[tests/plan.yaml]"

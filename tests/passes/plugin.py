@@ -5,7 +5,7 @@ from collections import defaultdict
 
 import pytest
 
-from tests.passes.record import Run
+from tests.passes.record import REPOSITORY, Run
 
 
 def pytest_addoption(parser):
@@ -19,7 +19,8 @@ def pytest_configure(config):
 
 
 def name_of(nodeid):
-    """Without the group, which xdist appends after an `@`."""
+    """Without the group, which xdist appends after an `@`, and without the place of the checkout, which a parameter can have."""
+    nodeid = nodeid.replace(f"{REPOSITORY}/", "")
     name, at, group = nodeid.rpartition("@")
     return name if at and "]" not in group else nodeid
 

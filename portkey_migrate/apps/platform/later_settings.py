@@ -48,7 +48,7 @@ def settings_that_would_end(context: Context) -> Iterator[CheckResult]:
             yield _finding(context, pending, what, _repeat(task), is_certain=task.method == GITOPS_KEYS)
         for key in (key for key, drift in drifts.items() if drift is Drift.CONFLICT):
             original, copy = (context.get(key.ref(side)).object or {} for side in CLUSTERS)
-            fix = [*make_equal(original, copy, context)] if key.kind == "Secret" else f"make the same change to {_named(key)} on Talos"
+            fix = [*make_equal(original, copy, context)] if key.kind == "Secret" else f"change {_named(key)} on Talos until both are equal"
             yield _finding(context, [_named(key)], f"{_named(key)} differs from its copy on Talos, which `migrate` does not replace", fix)
     yield from _sealing_keys(context)
     yield from changes_since_the_copy(context)

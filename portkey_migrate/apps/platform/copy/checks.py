@@ -195,7 +195,7 @@ def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
         yield report(context, "settings", outdated, f"since the platform was copied, K3s has changed {listed(outdated)}", REPEAT, subject=subject)
     if differing := _names(drifts.get(Drift.CONFLICT, ())):
         what = f"K3s has changed {listed(differing)}, and `migrate` does not replace the copy on Talos"
-        yield report(context, "settings", differing, what, "make the same change on Talos", subject=subject)
+        yield report(context, "settings", differing, what, "change the copy on Talos until both are equal", subject=subject)
     if left_over := _names(_deleted_on_k3s(records, context)):
         yield warn(f"since the platform was copied, K3s has lost {listed(left_over)}", "no upgrade removes the copies, so delete them on Talos")
 

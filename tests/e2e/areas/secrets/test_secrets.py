@@ -144,6 +144,14 @@ def repair_a_secret_of_an_earlier_release(home):
     home.migrate("guard")
 
 
+def make_the_controllers_equal(home, refusal):
+    """The renewal of a sealing key has set a variable on K3s. On Talos, the upgrade by Flux has removed that of the earlier renewal."""
+    assert "K3s has changed Deployment/sealed-secrets/sealed-secrets" in refusal
+    deployment = ("--namespace=sealed-secrets", "deployment/sealed-secrets")
+    home.target.kubectl("set", "env", *deployment, "--env=-", stdin=home.source.kubectl("set", "env", *deployment, "--list"))
+    home.target.kubectl("rollout", "status", *deployment)
+
+
 def finish_after_further_renewals(home):
     """Returns the newest sealing key of K3s."""
     home.site.set_addresses([f"{app}.home.arpa" for app in home.apps], home.target.machine.address)
@@ -154,6 +162,7 @@ def finish_after_further_renewals(home):
     refusal = home.do("finish", status=BLOCKED)
     assert all(words in refusal for words in (newest["metadata"]["name"], "migrate advance task seed-gitops-keys", f"Secret/{CA} differs"))
     home.do("advance task seed-gitops-keys")
+    make_the_controllers_equal(home, refusal)
     follow_the_remedy(home, "", "everything-is-assigned")
 
     home.source.patch(STORE, {"spec": {"refreshInterval": 77}})

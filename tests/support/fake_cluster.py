@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.core.errors import NotServed
+from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import BARE_KINDS, kind_name_of
@@ -35,6 +35,7 @@ class FakeCluster(ReadOnlySystem):
         self.objects: dict[tuple[str, str, str], dict[str, Any]] = {}  # by kind, namespace and name
         self.unserved: set[str] = set()  # kinds that the cluster does not know
         self.hidden: set[str] = set()  # kinds that the role of `migrate` may not list
+        self.only_listed: set[str] = set()  # kinds that it may list, but not get
         self.put(*manifests)
 
     def refusal_of_fields(self, _ref: Ref, _fields: Any) -> str:
@@ -49,6 +50,8 @@ class FakeCluster(ReadOnlySystem):
 
     def read(self, ref: Ref) -> Observation:
         self._require_served(ref.kind)
+        if ref.kind in self.only_listed:
+            raise Unreachable(f"the cluster refused the request for {ref.kind} {ref.name}", status=403)
         manifest = self.objects.get((ref.kind, ref.namespace, ref.name))
         if manifest is None:
             return Observation(None)

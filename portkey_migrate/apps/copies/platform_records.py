@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Mapping
+from http import HTTPStatus
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.copies.recorded_copies import Drift
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import flatten
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.inspection.assignment.objects import CLAIM, Object
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import object_if_served
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.address_requests import requests_of
@@ -63,13 +65,31 @@ def drift_of_copy(key: ObjectKey, records: Records, context: Context) -> Drift:
     then = records.copies.get(key)
     if then is None or key in records.changed_on_k3s:
         return Drift.NONE
-    original, copy = (object_if_served(context, key.ref(side)) for side in ("source", "target"))
-    if original is None or copy is None or _follows_a_controller(key, original):
+    original = _original(key, context)
+    if original is None or _follows_a_controller(key, original) or _digest(key, original, context) == then.source:
+        return Drift.NONE
+    try:
+        copy = object_if_served(context, key.ref("target"))
+    except Unreachable as error:
+        if error.status != HTTPStatus.FORBIDDEN:
+            raise
+        return Drift.OUTDATED  # its remedy needs an administrator, who can tell more
+    if copy is None:
         return Drift.NONE
     now = record_of(key, original, copy, context)
-    if now.source in (then.source, now.target):
+    if now.source == now.target:
         return Drift.NONE
     return Drift.OUTDATED if now.target == then.target and key.kind not in _FIXED and not copy.get("immutable") else Drift.CONFLICT
+
+
+def _original(key: ObjectKey, context: Context) -> Object | None:
+    """The printed role for K3s may list each kind, but get only some."""
+    try:
+        return object_if_served(context, key.ref("source"))
+    except Unreachable as error:
+        if error.status != HTTPStatus.FORBIDDEN:
+            raise
+    return next((one for one in context.list("source", key.kind, key.namespace) if ObjectMeta(one).name == key.name), None)
 
 
 def _follows_a_controller(key: ObjectKey, original: Object) -> bool:

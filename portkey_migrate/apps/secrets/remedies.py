@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from portkey_migrate.apps.copies.platform_records import drift_of_copy, read_records
+from portkey_migrate.apps.copies.platform_repetition import how_to_repeat
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
 from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
 from portkey_migrate.core.cluster.context import Context
@@ -51,7 +52,7 @@ def make_equal(original: Object, copy: Object, context: Context) -> Iterator[Fix
 def _copy_changed_stores(context: Context) -> Iterator[Fix]:
     for task in context.plan.tasks.values():
         if Drift.OUTDATED in _drifts_of_stores(task, context):
-            yield Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
+            yield from how_to_repeat(context) if task.method == COPY_PLATFORM else [Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")]
 
 
 def _drifts_of_stores(task: Task, context: Context) -> Iterator[Drift]:

@@ -20,10 +20,12 @@ def webhook(authority, path="/check"):
     return manifest("ValidatingWebhookConfiguration//edge", webhooks=[{"name": "edge.example", "clientConfig": client}])
 
 
-def drift(original, on_k3s, on_talos, copy=None, changed_on_k3s=()):
-    """`original` was copied. `on_k3s`, `on_talos`: what each cluster has now."""
+def drift(original, on_k3s, on_talos, copy=None, changed_on_k3s=(), without_get=()):
+    """`original` was copied. `on_k3s`, `on_talos`: what each cluster has now. `without_get`: the sides whose role may only list it."""
     clusters, key = TwoClusters(filter(None, [on_k3s]), filter(None, [on_talos])), ObjectKey.of(original)
     clusters.systems["target"].mac = partial(mac, b"key")
+    for side in without_get:
+        clusters.systems[side].only_listed.add(key.kind)
     context = clusters.context()
     return drift_of_copy(key, Records({key: record_of(key, original, copy or original, context)}, (), changed_on_k3s), context)
 
@@ -36,8 +38,14 @@ def with_value(found, value):
     ("on_k3s", "on_talos", "expected"),
     [("1", "1", Drift.NONE), ("2", "1", Drift.OUTDATED), ("1", "2", Drift.NONE), ("2", "2", Drift.NONE), ("2", "3", Drift.CONFLICT)],
 )
-def test_copy_is_outdated_if_only_k3s_has_changed(on_k3s, on_talos, expected):
-    assert drift(SETTINGS, with_value(SETTINGS, on_k3s), with_value(SETTINGS, on_talos)) is expected
+@pytest.mark.parametrize("without_get", [(), ("source",)])
+def test_copy_is_outdated_if_only_k3s_has_changed(on_k3s, on_talos, expected, without_get):
+    assert drift(SETTINGS, with_value(SETTINGS, on_k3s), with_value(SETTINGS, on_talos), without_get=without_get) is expected
+
+
+@pytest.mark.parametrize(("on_k3s", "expected"), [("1", Drift.NONE), ("2", Drift.OUTDATED)])
+def test_copy_that_our_role_may_not_read_is_outdated_if_k3s_has_changed(on_k3s, expected):
+    assert drift(SETTINGS, with_value(SETTINGS, on_k3s), SETTINGS, without_get=("source", "target")) is expected
 
 
 def test_deleted_object_is_no_drift():

@@ -7,6 +7,7 @@ from dataclasses import replace
 from posixpath import normpath
 
 from portkey_migrate.apps.copies.platform_records import Records, read_records
+from portkey_migrate.apps.copies.platform_repetition import REPEAT, how_to_repeat, may_repeat
 from portkey_migrate.apps.copies.recorded_copies import Drift
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.platform.copy.task import drifts_of, pending_objects
@@ -39,7 +40,6 @@ from portkey_migrate.systems.talos.documents import documents_of
 _SUBJECT = f"task/{COPY_PLATFORM}"
 _REAL_CASE = "test_platform.py::test_platform_is_checked_copied_and_compared"
 _SOURCES = "facts/platform-components#a-copy-of-a-running-component"
-REPEAT = Fix(to_copy=f"migrate advance task {COPY_PLATFORM}")
 
 
 @check(for_tasks=True, real_case=_REAL_CASE, needs_target=False, sources=_SOURCES, settled_by=("commit",))
@@ -175,7 +175,7 @@ def platform_copy_is_current(context: Context) -> CheckResult:
     """Nothing in the K3s platform was added or changed since it was copied."""
     if not context.clusters_run_together:
         return skip("the clusters do not run together", cluster="both")
-    if not kube_of(context, "target").can_i(verb="create", kind="CustomResourceDefinition")["allowed"]:
+    if not may_repeat(context):
         return skip("only an administrator can repeat the copy", cluster="both")
     if pending := pending_objects(read_fates(context), read_records(context), context):
         return block(f"since the platform was copied, K3s has gained {listed(_names(pending))}", REPEAT, cluster="both")
@@ -192,7 +192,8 @@ def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
     drifts = grouped((drift, key) for key, drift in drifts_of(fates, records, context).items() if not is_helm_revision(objects[key]))
     subject = subject_of_the_platform(context.plan)
     if outdated := _names(drifts.get(Drift.OUTDATED, ())):
-        yield report(context, "settings", outdated, f"since the platform was copied, K3s has changed {listed(outdated)}", REPEAT, subject=subject)
+        what = f"since the platform was copied, K3s has changed {listed(outdated)}"
+        yield report(context, "settings", outdated, what, how_to_repeat(context), subject=subject)
     if differing := _names(drifts.get(Drift.CONFLICT, ())):
         what = f"K3s has changed {listed(differing)}, and `migrate` does not replace the copy on Talos"
         yield report(context, "settings", differing, what, "change the copy on Talos until both are equal", subject=subject)

@@ -6,16 +6,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from portkey_migrate.apps.copies.platform_records import read_records
+from portkey_migrate.apps.copies.platform_repetition import AS_ADMINISTRATOR, how_to_repeat
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE, installation_of
-from portkey_migrate.apps.platform.copy.checks import REPEAT
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.model.results import CheckResult, warn
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, ObjectMeta, read_cluster, short_kind
@@ -46,10 +46,20 @@ def missing_on_talos(context: Context) -> Iterator[CheckResult]:
         ((key in fates.to_copy and fates.terms.has_copy_task, key in was_copied), key) for key in missing
     ).items():
         names = [key._replace(kind=short_kind(key)).as_in_plans for key in keys]
-        fix = _again() if has_task and is_deleted else [REPEAT] if has_task else _add_task(keys, fates)
+        fix = _again(context) if has_task and is_deleted else how_to_repeat(context) if has_task else _add_task(keys, fates)
         finding = "missing" if context.plan.knows("missing") else "settings"
         what = f"Talos lacks {listed(names, _SHOWN)}, and the plan gives no reason for that"
         yield report(context, finding, names, what, fix, subject=subject_of_the_platform(context.plan), cluster="both")
+    if on_talos is not None and is_platform_copied(context):
+        yield from _not_compared(fates, on_talos, context)
+
+
+def _not_compared(fates: Fates, on_talos: ClusterObjects, context: Context) -> Iterator[CheckResult]:
+    """An object without a copy is new on K3s, or Talos has had its own. The printed role for Talos lists too few kinds to tell."""
+    unread = {key for key in fates.to_copy if key.kind in on_talos.unread}
+    if unknown := sorted(unread.difference(read_records(context).copies) if unread else ()):
+        names = [key._replace(kind=short_kind(key)).as_in_plans for key in unknown]
+        yield warn(f"`migrate` has not copied {listed(names, _SHOWN)}, and may not see what Talos has of that kind", AS_ADMINISTRATOR, cluster="both")
 
 
 def _missing(fates: Fates, on_talos: ClusterObjects | None, context: Context) -> Iterator[ObjectKey]:
@@ -79,9 +89,9 @@ def _never_renewed(fates: Fates, on_talos: ClusterObjects, context: Context) -> 
             yield key
 
 
-def _again() -> list[Fix]:
+def _again(context: Context) -> list[Fix]:
     """A repetition leaves out what somebody has deleted on Talos."""
-    return [Fix("to copy it again:"), Fix(to_copy=f"migrate rollback task {COPY_PLATFORM}"), REPEAT]
+    return how_to_repeat(context, Fix("to copy it again:"), Fix(to_copy=f"migrate rollback task {COPY_PLATFORM}"))
 
 
 def _add_task(keys: Sequence[ObjectKey], fates: Fates) -> list[Fix]:

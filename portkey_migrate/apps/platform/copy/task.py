@@ -90,19 +90,7 @@ def drifts_of(fates: Fates, records: Records, context: Context) -> dict[ObjectKe
     """Only the objects that have a new version on K3s are read."""
     objects = fates.assignment.objects
     changed = (key for key, then in records.copies.items() if key in objects and objects[key]["metadata"].get("resourceVersion") != then.version)
-    may_get = _Readable(context)
-    return {key: drift_of_copy(key, records, context) for key in changed if key in fates.to_copy and may_get[key.kind]}
-
-
-class _Readable(dict[str, bool]):
-    """Whether our role may get the objects of a kind on both clusters. The printed roles may not, and an owner can use them after the copy."""
-
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
-    def __missing__(self, kind: str) -> bool:
-        self[kind] = all(kube_of(self._context, side).can_i(verb="get", kind=kind)["allowed"] for side in self._context.sides)
-        return self[kind]
+    return {key: drift_of_copy(key, records, context) for key in changed if key in fates.to_copy}
 
 
 def _adds_dns(fates: Fates) -> bool:

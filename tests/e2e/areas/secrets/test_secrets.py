@@ -166,8 +166,9 @@ def finish_after_further_renewals(home):
     follow_the_remedy(home, "", "everything-is-assigned")
 
     home.source.patch(STORE, {"spec": {"refreshInterval": 77}})
-    assert "migrate advance task copy-platform" in home.do("finish", status=BLOCKED)
-    home.do("advance task copy-platform")
+    refusal = home.do("finish", status=BLOCKED)
+    assert all(words in refusal for words in ("an administrator's kubeconfig", "migrate advance task copy-platform"))
+    follow_the_remedy(home, "", "everything-is-assigned")
     assert home.target.get(STORE)["spec"]["refreshInterval"] == 77
     home.do("finish")
     assert value_of(home.target, CA, "tls.key") == value_of(home.source, CA, "tls.key")

@@ -1,0 +1,21 @@
+"""The repetition of `copy-platform`, which the printed roles do not allow."""
+
+from __future__ import annotations
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.model.tasks import COPY_PLATFORM
+from portkey_migrate.systems.kube import kube_of
+
+REPEAT = Fix(to_copy=f"migrate advance task {COPY_PLATFORM}")
+AS_ADMINISTRATOR = "go on with an administrator's kubeconfig for both clusters"
+
+
+def may_repeat(context: Context) -> bool:
+    return kube_of(context, "target").can_i(verb="create", kind="CustomResourceDefinition")["allowed"]
+
+
+def how_to_repeat(context: Context, *before: Fix) -> list[Fix]:
+    """`before`: what has to be done first, with the same permissions."""
+    is_allowed = not context.has_target or may_repeat(context)
+    return [*([] if is_allowed else [Fix(AS_ADMINISTRATOR)]), *before, REPEAT]

@@ -68,7 +68,7 @@ def test_accepted_cut_is_real_and_no_trial_hides_it(case):
     assert case.accept_losses(screen(case, "preflight app shelf")) == ["app/shelf:policy-peers"]
     paste_commands(case, screen(case, "preflight app shelf"))
     case.source.wait_for_workloads("shelf")
-    assert "migrate try" not in case.migrate("advance app shelf --to prepared -y")
+    assert "migrate try" in case.migrate("advance app shelf --to prepared -y")  # for its other Deployment
     case.target.kubectl("label", "namespace", "shelf", "pod-security.kubernetes.io/enforce-")
     paste_commands(case, screen(case, "preflight app shelf"))
     assert "target-admits-the-pods" not in case.json("preflight app shelf")["blocked_by"]

@@ -35,7 +35,8 @@ def names_in(suite):
     listed = subprocess.run(command, cwd=REPOSITORY, env=os.environ | variables, capture_output=True, text=True, check=False)
     if listed.returncode:
         sys.exit(f"The tests of the suite {suite} cannot be listed:\n{listed.stdout[-2000:]}{listed.stderr[-2000:]}")
-    return [name_of(line) for line in listed.stdout.partition("\n\n")[0].splitlines()]
+    lines = listed.stdout.partition("\n\n")[0].splitlines()
+    return [*map(name_of, lines)] if "pytest" in command else lines  # an `@` in the name of a case is no group of xdist
 
 
 def row(suite, names, passes, commits):

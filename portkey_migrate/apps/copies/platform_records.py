@@ -66,8 +66,14 @@ def drift_of_copy(key: ObjectKey, records: Records, context: Context) -> Drift:
     if then is None or key in records.changed_on_k3s:
         return Drift.NONE
     original = _original(key, context)
-    if original is None or _follows_a_controller(key, original) or _digest(key, original, context) == then.source:
+    if original is None or _follows_a_controller(key, original):
         return Drift.NONE
+    on_k3s = _digest(key, original, context)
+    return Drift.NONE if on_k3s == then.source else _drift_after_a_change(key, then, on_k3s, context)
+
+
+def _drift_after_a_change(key: ObjectKey, then: Record, on_k3s: str, context: Context) -> Drift:
+    """`on_k3s`: the digest that the original has now."""
     try:
         copy = object_if_served(context, key.ref("target"))
     except Unreachable as error:
@@ -76,10 +82,18 @@ def drift_of_copy(key: ObjectKey, records: Records, context: Context) -> Drift:
         return Drift.OUTDATED  # its remedy needs an administrator, who can tell more
     if copy is None:
         return Drift.NONE
-    now = record_of(key, original, copy, context)
-    if now.source == now.target:
+    on_talos = _digest(key, copy, context)
+    if on_talos == on_k3s:
         return Drift.NONE
-    return Drift.OUTDATED if now.target == then.target and key.kind not in _FIXED and not copy.get("immutable") else Drift.CONFLICT
+    is_fixed = key.kind in _FIXED or copy.get("immutable")
+    return Drift.OUTDATED if on_talos == then.target and not is_fixed else Drift.CONFLICT
+
+
+def differing_fields(key: ObjectKey, context: Context) -> list[str]:
+    """The paths in which a copy in conflict differs from its original."""
+    on_k3s = _declared(key, _original(key, context) or {})
+    on_talos = _declared(key, object_if_served(context, key.ref("target")) or {})
+    return sorted(path for path in {*on_k3s, *on_talos} if on_k3s.get(path) != on_talos.get(path))
 
 
 def _original(key: ObjectKey, context: Context) -> Object | None:
@@ -98,9 +112,13 @@ def _follows_a_controller(key: ObjectKey, original: Object) -> bool:
 
 
 def _digest(key: ObjectKey, manifest: Object, context: Context) -> str:
+    return kube_of(context, "target").mac(json.dumps(_declared(key, manifest), sort_keys=True))
+
+
+def _declared(key: ObjectKey, manifest: Object) -> dict[str, Any]:
     requests = requests_of(manifest, moves_at_once=False)
-    content = {path: value for path, value in comparable(key.kind, cleaned(key.kind, manifest)).items() if path not in requests}
-    return kube_of(context, "target").mac(json.dumps(_without_authorities(content), sort_keys=True))
+    content = comparable(key.kind, cleaned(key.kind, manifest))
+    return _without_authorities({path: value for path, value in content.items() if path not in requests})
 
 
 def _without_authorities(content: Mapping[str, Any]) -> dict[str, Any]:

@@ -8,7 +8,7 @@ from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.systems.kube import kube_of
 
 REPEAT = Fix(to_copy=f"migrate advance task {COPY_PLATFORM}")
-AS_ADMINISTRATOR = "go on with an administrator's kubeconfig for both clusters"
+AS_ADMINISTRATOR = "go on with an administrator's kubeconfig for both clusters, and keep it until K3s has ended"
 
 
 def may_repeat(context: Context) -> bool:
@@ -17,5 +17,6 @@ def may_repeat(context: Context) -> bool:
 
 def how_to_repeat(context: Context, *before: Fix) -> list[Fix]:
     """`before`: what has to be done first, with the same permissions."""
-    is_allowed = not context.has_target or may_repeat(context)
-    return [*([] if is_allowed else [Fix(AS_ADMINISTRATOR)]), *before, REPEAT]
+    if context.has_target and not may_repeat(context):
+        return [Fix(AS_ADMINISTRATOR), *before, REPEAT]
+    return [*before, REPEAT]

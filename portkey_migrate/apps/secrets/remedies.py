@@ -51,8 +51,12 @@ def make_equal(original: Object, copy: Object, context: Context) -> Iterator[Fix
 
 def _copy_changed_stores(context: Context) -> Iterator[Fix]:
     for task in context.plan.tasks.values():
-        if Drift.OUTDATED in _drifts_of_stores(task, context):
-            yield from how_to_repeat(context) if task.method == COPY_PLATFORM else [Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")]
+        if Drift.OUTDATED not in _drifts_of_stores(task, context):
+            continue
+        if task.method == COPY_PLATFORM:
+            yield from how_to_repeat(context)
+        else:
+            yield Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
 
 
 def _drifts_of_stores(task: Task, context: Context) -> Iterator[Drift]:

@@ -24,7 +24,7 @@ def test_issuer_in_the_chart_of_an_application_is_missed_only_after_its_task(is_
     assert any("Talos lacks ClusterIssuer/own" in result.message for result in missing_on_talos(context)) == is_reported
 
 
-@pytest.mark.parametrize(("is_hidden", "verdict", "words"), [(False, "block", "Talos lacks"), (True, "warn", "may not see")])
+@pytest.mark.parametrize(("is_hidden", "verdict", "words"), [(False, "block", "Talos lacks"), (True, "warn", "no permission to list")])
 def test_new_object_of_the_platform_is_named_with_the_printed_roles_too(is_hidden, verdict, words):
     context = context_of(manifest("PriorityClass//own", value=10), tasks=[Task("copy-platform", "copy-platform")])
     context.plan = replace(context.plan, phases=(SimpleNamespace(id="phase/end"),), edition=FINDINGS["missing"].since)

@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from portkey_migrate.apps.copies.platform_records import Records, drift_of_copy, record_of
+from portkey_migrate.apps.copies.platform_records import Records, differing_fields, drift_of_copy, record_of
 from portkey_migrate.apps.copies.recorded_copies import Drift
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.secret import mac
@@ -66,6 +66,12 @@ def test_copy_that_cannot_be_changed_is_a_conflict():
     fixed, storage = SETTINGS | {"immutable": True}, manifest("StorageClass//fast", parameters={"a": "1"})
     assert drift(fixed, with_value(fixed, "2"), fixed) is Drift.CONFLICT
     assert drift(storage, storage | {"parameters": {"a": "2"}}, storage) is Drift.CONFLICT
+
+
+def test_conflict_names_only_the_declared_fields_that_differ():
+    on_k3s = SETTINGS | {"data": {"a": "2", "b": "1", "c": "1"}, "status": {"ready": True}}
+    on_talos = SETTINGS | {"data": {"a": "3", "b": "1", "d": "1"}}
+    assert differing_fields(ObjectKey.of(SETTINGS), TwoClusters([on_k3s], [on_talos]).context()) == ["data.a", "data.c", "data.d"]
 
 
 def test_each_cluster_has_its_own_authority_in_a_webhook():

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from posixpath import normpath
 
-from portkey_migrate.apps.copies.platform_records import Records, read_records
+from portkey_migrate.apps.copies.platform_records import Records, differing_fields, read_records
 from portkey_migrate.apps.copies.platform_repetition import REPEAT, how_to_repeat, may_repeat
 from portkey_migrate.apps.copies.recorded_copies import Drift
 from portkey_migrate.apps.objects.health import subject_of_the_platform
@@ -194,11 +194,17 @@ def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
     if outdated := _names(drifts.get(Drift.OUTDATED, ())):
         what = f"since the platform was copied, K3s has changed {listed(outdated)}"
         yield report(context, "settings", outdated, what, how_to_repeat(context), subject=subject)
-    if differing := _names(drifts.get(Drift.CONFLICT, ())):
+    if conflicts := drifts.get(Drift.CONFLICT, ()):
+        differing = _names(conflicts)
         what = f"K3s has changed {listed(differing)}, and `migrate` does not replace the copy on Talos"
-        yield report(context, "settings", differing, what, "change the copy on Talos until both are equal", subject=subject)
+        yield report(context, "settings", differing, what, [_make_equal(key, context) for key in conflicts], subject=subject)
     if left_over := _names(_deleted_on_k3s(records, context)):
         yield warn(f"since the platform was copied, K3s has lost {listed(left_over)}", "no upgrade removes the copies, so delete them on Talos")
+
+
+def _make_equal(key: ObjectKey, context: Context) -> Fix:
+    [name] = _names([key])
+    return Fix(f"change or replace {name} on Talos, so that it has the same {listed(differing_fields(key, context))} as on K3s")
 
 
 def _deleted_on_k3s(records: Records, context: Context) -> list[ObjectKey]:

@@ -46,7 +46,12 @@ def missing_on_talos(context: Context) -> Iterator[CheckResult]:
         ((key in fates.to_copy and fates.terms.has_copy_task, key in was_copied), key) for key in missing
     ).items():
         names = [key._replace(kind=short_kind(key)).as_in_plans for key in keys]
-        fix = _again(context) if has_task and is_deleted else how_to_repeat(context) if has_task else _add_task(keys, fates)
+        if not has_task:
+            fix = _add_task(keys, fates)
+        elif is_deleted:
+            fix = _again(context)
+        else:
+            fix = how_to_repeat(context)
         finding = "missing" if context.plan.knows("missing") else "settings"
         what = f"Talos lacks {listed(names, _SHOWN)}, and the plan gives no reason for that"
         yield report(context, finding, names, what, fix, subject=subject_of_the_platform(context.plan), cluster="both")
@@ -57,9 +62,12 @@ def missing_on_talos(context: Context) -> Iterator[CheckResult]:
 def _not_compared(fates: Fates, on_talos: ClusterObjects, context: Context) -> Iterator[CheckResult]:
     """An object without a copy is new on K3s, or Talos has had its own. The printed role for Talos lists too few kinds to tell."""
     unread = {key for key in fates.to_copy if key.kind in on_talos.unread}
-    if unknown := sorted(unread.difference(read_records(context).copies) if unread else ()):
+    if not unread:
+        return
+    if unknown := sorted(unread.difference(read_records(context).copies)):
         names = [key._replace(kind=short_kind(key)).as_in_plans for key in unknown]
-        yield warn(f"`migrate` has not copied {listed(names, _SHOWN)}, and may not see what Talos has of that kind", AS_ADMINISTRATOR, cluster="both")
+        what = f"`migrate` has not copied {listed(names, _SHOWN)}, and has no permission to list such objects on Talos"
+        yield warn(what, AS_ADMINISTRATOR, cluster="both")
 
 
 def _missing(fates: Fates, on_talos: ClusterObjects | None, context: Context) -> Iterator[ObjectKey]:

@@ -147,6 +147,7 @@ def repair_a_secret_of_an_earlier_release(home):
 def make_the_controllers_equal(home, refusal):
     """The renewal of a sealing key has set a variable on K3s. On Talos, the upgrade by Flux has removed that of the earlier renewal."""
     assert "K3s has changed Deployment/sealed-secrets/sealed-secrets" in refusal
+    assert "spec.template.spec.containers" in refusal
     deployment = ("--namespace=sealed-secrets", "deployment/sealed-secrets")
     home.target.kubectl("set", "env", *deployment, "--env=-", stdin=home.source.kubectl("set", "env", *deployment, "--list"))
     home.target.kubectl("rollout", "status", *deployment)

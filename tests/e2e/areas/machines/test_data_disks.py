@@ -102,7 +102,7 @@ def player(case, tmp_path):
 
 
 def test_app_moves_with_its_disk_and_starts_with_no_other(case, player):
-    assert "player is refused" not in player.plan()
+    assert "is refused with the way `copy`: the directory /var/mnt/disk of its K3s node has the same files as PVC player/music," in player.plan()
     assert "root on 192.168.1.10 through ssh" in case.migrate("doctor")
     there = (needs_nofail, still_in_use, other_disk_on_talos, move_is_killed, moves)
     back = (rollback_lacks_access, rollback_is_killed, other_disk_on_k3s, returns)
@@ -116,7 +116,8 @@ def needs_nofail(case, player):
     player.set_fstab("noatime,nofail")
     assert "only root can create files" in case.migrate("advance app player --to prepared -y")
     player.attic.run(f"chmod 770 {MOUNT}")
-    assert "data-disks-can-move: the disk /var/mnt/disk of attic has another" in player.do("advance app player --to protected", None)
+    output = player.do("advance app player --to protected", None)
+    assert "data-disks-can-move: the disk /var/mnt/disk of attic has changed its UUID, owner or mode" in output
     player.attic.run(f"chmod 775 {MOUNT}")
 
 

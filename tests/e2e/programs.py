@@ -6,8 +6,6 @@ Programs come ready built from conda-forge and Debian. Those that neither has in
 but Debian's packages go into the user's cache, in folders whose names change with the versions.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import json
@@ -125,7 +123,7 @@ BUILD_FLAGS = {
     "talos": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
     "talos-vm": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
 }
-GO = "https://go.dev/doc/install (1.26.8 or newer)"
+GO = "https://go.dev/doc/install (1.27 or newer)"
 #: go.sum has no line for a module that a folder replaces.
 EXTERNAL_SECRETS_SUM = "h1:iNY+gIgSyL5higXTfnz+hdPCaiB/43UiHLqE7HBpj68="
 #: Only the virtual machine needs these, and it runs only for a release.

@@ -1,5 +1,5 @@
 module portkey-migrate.test/cilium
 
-go 1.26.6
+go 1.27.0
 
 require github.com/cilium/cilium v1.20.5

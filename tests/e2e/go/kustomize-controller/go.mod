@@ -1,6 +1,6 @@
 module portkey-migrate.test/kustomize-controller
 
-go 1.25.0
+go 1.27.0
 
 require github.com/fluxcd/kustomize-controller v1.7.3
 

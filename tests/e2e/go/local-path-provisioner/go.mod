@@ -1,6 +1,6 @@
 module portkey-migrate.test/local-path-provisioner
 
-go 1.25.0
+go 1.27.0
 
 require github.com/rancher/local-path-provisioner v0.0.30
 

@@ -1,6 +1,6 @@
 module portkey-migrate.test/metallb
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/armon/go-metrics v0.3.9 // indirect

@@ -1,6 +1,6 @@
 module portkey-migrate.test/secret-controllers
 
-go 1.26.8
+go 1.27.0
 
 require (
 	github.com/bitnami/sealed-secrets v0.40.0

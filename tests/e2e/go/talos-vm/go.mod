@@ -1,6 +1,6 @@
 module portkey-migrate.test/talos-vm
 
-go 1.25.5
+go 1.27.0
 
 tool (
 	github.com/siderolabs/talos/cmd/installer

@@ -1,4 +1,4 @@
-# Each target first creates or updates .venv from requirements.lock. This needs Python 3.11 or newer and a package index.
+# Each target first creates or updates .venv from requirements.lock. This needs Python 3.15 or newer and a package index.
 #
 # `test-lab` and `e2e` run all their suites, or those that SUITE names: make test-lab SUITE="crash mutation"
 #   SAMPLE=TEXT    runs a part of each suite except slow, volumes and services. The text decides which part.
@@ -28,9 +28,10 @@ PYTEST_PART := $(PYTEST) --dist worksteal --randomly-dont-reset-seed -p tests.sl
 # For the recipe of a suite: tests/e2e/passes.json records its passes.
 RECORDED = -p tests.passes.plugin --suite=$(@:suite-%=%)
 
-# The first Python on the PATH that is new enough. To use another one: make PYTHON=/path/to/python3.12 demo
-PYTHON ?= $(shell for p in python3 python3.13 python3.12 python3.11 python; do \
-	$$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && { echo $$p; break; }; done)
+IS_NEW_ENOUGH := import sys; sys.exit(sys.version_info < (3, 15))
+# The first Python on the PATH that is new enough. To use another one: make PYTHON=/path/to/python3.15 demo
+PYTHON ?= $(shell for p in python3 python3.15 python; do \
+	$$p -c '$(IS_NEW_ENOUGH)' 2>/dev/null && { echo $$p; break; }; done)
 
 # $(call run-suites,NAMES) runs those of the suites NAMES that SUITE selects, one after the other. It continues after a failure, and fails at the end.
 run-suites = $(foreach name,$(filter-out $(1),$(SUITE)),$(error `make $@` has no suite "$(name)". SUITE takes one or several of: $(1))) \
@@ -69,7 +70,7 @@ lint: $(READY) ## ruff, mypy for Linux and macOS, and the import rules
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy --platform linux
-	@$(BIN)/mypy --platform darwin --python-version 3.11 --config-file= --cache-dir .mypy_cache/darwin --explicit-package-bases \
+	@$(BIN)/mypy --platform darwin --python-version 3.15 --config-file= --cache-dir .mypy_cache/darwin --explicit-package-bases \
 		--follow-imports skip --no-site-packages --ignore-missing-imports --no-strict-optional --disable-error-code has-type $(SYSTEM_CALLERS)
 	@$(BIN)/lint-imports
 
@@ -98,11 +99,11 @@ site: .venv/.site-ready ## Build the manual as a site with search, in build/manu
 	@$(BIN)/zensical build --strict --config-file build/manual/mkdocs.yml
 
 lock: $(READY) ## Update requirements.lock from pyproject.toml
-	@$(BIN)/uv pip compile pyproject.toml --group dev --universal --python-version 3.11 --generate-hashes --upgrade \
+	@$(BIN)/uv pip compile pyproject.toml --group dev --universal --python-version 3.15 --generate-hashes --upgrade \
 		--no-emit-index-url --no-header --no-annotate --quiet --output-file requirements.lock
-	@$(BIN)/uv pip compile --group pyproject.toml:browser --universal --python-version 3.11 --generate-hashes --upgrade \
+	@$(BIN)/uv pip compile --group pyproject.toml:browser --universal --python-version 3.15 --generate-hashes --upgrade \
 		--no-emit-index-url --no-header --no-annotate --quiet --output-file tests/servers/browser/requirements.lock
-	@$(BIN)/uv pip compile --group pyproject.toml:site --constraint requirements.lock --universal --python-version 3.11 --generate-hashes --upgrade \
+	@$(BIN)/uv pip compile --group pyproject.toml:site --constraint requirements.lock --universal --python-version 3.15 --generate-hashes --upgrade \
 		--no-emit-index-url --no-header --no-annotate --quiet --output-file docs/site.lock
 
 clean: ## Delete .venv, caches and build files, but never state/
@@ -161,9 +162,9 @@ PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check 
 # uv installs the lock in a tenth of pip's time, but does not read pip's settings. So pip does it if these name an index or a proxy, or if uv fails.
 # hatchling is in the lock and the build is not isolated, so the last installation needs no network.
 $(READY): pyproject.toml requirements.lock
-	@test -n "$(PYTHON)" || { echo "Python 3.11 or newer is required. To name one: make PYTHON=/path/to/python3" >&2; exit 1; }
+	@test -n "$(PYTHON)" || { echo "Python 3.15 or newer is required. To name one: make PYTHON=/path/to/python3" >&2; exit 1; }
 	@echo "Installing into .venv (first run only)" >&2
-	@$(BIN)/python -c '' 2>/dev/null || $(PYTHON) -m venv --clear .venv || \
+	@$(BIN)/python -c '$(IS_NEW_ENOUGH)' 2>/dev/null || $(PYTHON) -m venv --clear .venv || \
 		{ echo "$(PYTHON) cannot create a virtual environment. On Debian and Ubuntu, install the package python3-venv." >&2; exit 1; }
 	@awk '/^[a-z]/ { is_uv = /^uv==/ } is_uv' requirements.lock >.venv/uv.txt
 	@{ ! $(BIN)/python -m pip config list | grep -Eq '\.(index-url|no-index|proxy)=' && \

@@ -1,7 +1,5 @@
 """Measures the start-up time of `migrate --help` and `migrate status`, relative to an empty Python program."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

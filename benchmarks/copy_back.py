@@ -6,8 +6,6 @@ It needs root, and that commit in the repository.
     python -m benchmarks.copy_back [small] [large] [--scale 0.1] [--rounds 5] [--image]
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

@@ -4,8 +4,6 @@ For each step it commits the intended change before the API call. The result is 
 of a row of the same size with sqlite3, with the same pragmas and on the same disk. DBOS on SQLite is measured too, if it is installed.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import logging
 import sqlite3

@@ -4,8 +4,6 @@ It runs in a separate process, so that the measuring process stays small: the me
 parent.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 from datetime import UTC, datetime, timedelta

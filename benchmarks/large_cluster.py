@@ -3,8 +3,6 @@
 Every second app has a namespace of its own. The others share one, in which each calls the one before it by its short name. Every fourth has a claim.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -3,8 +3,6 @@
 It needs the servers of `make servers`, and runs in a network namespace of its own, in which it also answers for the apps.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import math

@@ -1,7 +1,5 @@
 """Measures the time and the peak memory of commands, in turns with a baseline. It uses only the standard library."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import statistics

@@ -4,8 +4,6 @@ It measures processor time and not elapsed time, because `migrate` also waits fo
 lab and then measures the baseline.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

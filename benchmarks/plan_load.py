@@ -1,7 +1,5 @@
 """Measures how long it takes to load and validate a plan of 1,000 apps, relative to PyYAML's C loader with the same files."""
 
-from __future__ import annotations
-
 import sys
 import time
 from pathlib import Path

@@ -6,8 +6,6 @@
 Each end of the link is a network namespace. HAProxy runs with the commands, configurations and certificates that `migrate` gives to its Pods.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import re

@@ -1,7 +1,5 @@
 """Measures `migrate status` with 10,000 apps and 120,000 rows. It shows one page and totals, so its time must not grow with the plan."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -6,8 +6,6 @@ computes SHA-256 on both sides, and syncs. Its two processes are running when a 
     python -m benchmarks.volume_copy [small] [large] [million] [--scale 0.1] [--rounds 3] [--image]
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

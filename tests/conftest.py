@@ -5,8 +5,6 @@ An audit hook blocks these events of the interpreter, however the code under tes
 cluster.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import shlex
@@ -16,7 +14,7 @@ import tempfile
 import time
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import Any, SupportsIndex
+from typing import Any
 
 import pytest
 from hypothesis import settings
@@ -40,6 +38,7 @@ BLOCKED_EVENTS = {
     "socket.sendto": "network",
     "socket.getaddrinfo": "network",
     "socket.gethostbyname": "network",
+    "time.sleep": "sleep",
 }
 #: These modules call `sleep` while they wait for a process. A test that may start a process may also wait for it.
 MODULES_THAT_WAIT = frozenset({"subprocess", "multiprocessing.popen_fork", "multiprocessing.connection"})
@@ -61,29 +60,22 @@ def _is_local(args: tuple[Any, ...], event: str) -> bool:
     return address in (None, "") or isinstance(address, bytes) or str(address).startswith(("/", "\0", *LOOPBACK))
 
 
+def _is_harmless_sleep(seconds, module):
+    return float(seconds) <= 0 or ("subprocess" in _permissions and module in MODULES_THAT_WAIT)
+
+
 def _check_event(event: str, args: tuple[Any, ...]) -> None:
     permission = BLOCKED_EVENTS.get(event)
     if permission is None or _permissions is None or permission in _permissions:
         return
     if permission == "network" and _is_local(args, event):
         return
+    if permission == "sleep" and _is_harmless_sleep(args[0], sys._getframe(1).f_globals.get("__name__")):
+        return
     raise NotIsolated(f'{event}{args!r:.200}: a test that needs this declares it with @pytest.mark.world("{permission}")')
 
 
 sys.addaudithook(_check_event)
-
-_real_sleep = time.sleep
-
-
-def _sleep(seconds: SupportsIndex | float, /) -> None:
-    """Replaces `time.sleep`, which causes no audit event before Python 3.13."""
-    waits = _permissions is not None and "subprocess" in _permissions and sys._getframe(1).f_globals.get("__name__") in MODULES_THAT_WAIT
-    if _permissions is not None and "sleep" not in _permissions and float(seconds) > 0 and not waits:
-        raise NotIsolated(f'time.sleep({seconds}): a test that needs this declares it with @pytest.mark.world("sleep")')
-    _real_sleep(seconds)
-
-
-time.sleep = _sleep
 
 
 @pytest.hookimpl(wrapper=True)
@@ -93,7 +85,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     permissions = {permission for mark in item.iter_markers("world") for permission in mark.args}
     if item.get_closest_marker("strace"):
         permissions.add("subprocess")
-    if unknown := permissions - {*BLOCKED_EVENTS.values(), "sleep"}:
+    if unknown := permissions - set(BLOCKED_EVENTS.values()):
         raise pytest.UsageError(f"{item.nodeid}: the marker `world` does not know {', '.join(sorted(unknown))}")
     _permissions = permissions
     try:

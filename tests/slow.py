@@ -1,7 +1,5 @@
 """Divides the tests between `make test` and `make test-lab SUITE=slow`, by the list in `tests/slow.txt`. Without `--part`, all tests run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The list of all checks, from the registry. On the site, it replaces docs/reference/checks.md."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from portkey_migrate.commands.cli import task_checks

@@ -3,8 +3,6 @@
 It runs the real commands. The exit status is 0 only if the lab's verdict is clean.
 """
 
-from __future__ import annotations
-
 import os
 import pty
 import sys

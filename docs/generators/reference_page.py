@@ -1,7 +1,5 @@
 """Generates docs/reference/commands.md: `python -m docs.generators.reference_page > docs/reference/commands.md`."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Collection, Iterator

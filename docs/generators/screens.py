@@ -4,8 +4,6 @@ A page asks for a screen with the line `<!-- screen: NAME -->` above a block of 
 screens_guides.py has the names.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import textwrap

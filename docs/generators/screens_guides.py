@@ -1,7 +1,5 @@
 """What the operator of each start guide types, and the names of the screens that result."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """An operator who types commands into a terminal of 80 columns, and agrees to each question."""
 
-from __future__ import annotations
-
 import os
 import pty
 import re

@@ -4,8 +4,6 @@ The pages are written to be read in the repository. A site has no source files, 
 and docs/moved.md the redirects.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The diagrams of all state machines. On the site, they replace docs/reference/state-machines.md."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.commands.report.graph import state_diagram

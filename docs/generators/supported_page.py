@@ -1,7 +1,5 @@
 """Generates docs/reference/supported.md: `python -m docs.generators.supported_page > docs/reference/supported.md`."""
 
-from __future__ import annotations
-
 import sys
 import textwrap
 from collections.abc import Iterable, Mapping

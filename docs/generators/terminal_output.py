@@ -1,7 +1,5 @@
 """Reads what a command has written to a pseudo-terminal, as it stands on the screen at the end."""
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

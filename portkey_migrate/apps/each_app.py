@@ -1,7 +1,5 @@
 """Lets a task run a check of apps for each app of the plan."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import wraps
 

@@ -5,8 +5,6 @@ earlier releases, it is a ResourceQuota of 0 Pods for the whole namespace (facts
 Pods retries at growing intervals. A recipe therefore closes the fence just before a scale to 0, and opens it before a scale up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from http import HTTPStatus

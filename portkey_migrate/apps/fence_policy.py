@@ -3,8 +3,6 @@
 The admission policy refuses the Pods of one app in one namespace (facts/kubernetes#admission-policies).
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

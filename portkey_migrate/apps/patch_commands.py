@@ -1,7 +1,5 @@
 """The kubectl command with which the operator changes one object, as lines of a remedy."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.core import yaml_writer

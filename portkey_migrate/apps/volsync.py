@@ -4,8 +4,6 @@ VolSync also reports `result: Successful` if it has saved nothing (facts/volsync
 proves a backup. The status contains the last 1024 bytes of the log.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime

@@ -5,8 +5,6 @@ changes nothing. It runs before a transition if its id is on that arrow in `move
 place inside a transition. Each check names a case in which it must fail: a scenario of the lab, or a test on real programs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Literal

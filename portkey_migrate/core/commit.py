@@ -4,8 +4,6 @@ A checkout is read at each start, because `git pull` changes its code without a 
 of Git have the commit in `commit.txt` (`hatch_build.py`, `.gitattributes`).
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 _LENGTHS = (40, 64)  # of SHA-1 and SHA-256
@@ -16,7 +14,7 @@ def installed_commit(package: str | Path = Path(__file__).parents[1]) -> str:
     for find in (_written_commit, _checked_out_commit):
         try:
             commit = find(Path(package))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
         if len(commit) in _LENGTHS and not commit.strip("0123456789abcdef"):
             return commit

@@ -24,8 +24,6 @@
 `SendError` and its subclasses are the outcomes of one call to a system. The engine handles them, and the operator never sees them directly.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple

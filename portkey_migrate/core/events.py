@@ -3,8 +3,6 @@
 `--events jsonl` and the log print them as they are, so their keys are released names. `for` is a keyword, and needs the other syntax of TypedDict.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Literal, NotRequired, Self, TypedDict

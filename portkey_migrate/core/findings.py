@@ -4,8 +4,6 @@ A check calls `report`. Code without a `Context`, or with a result of its own, c
 Code that only looks ahead asks `Plan.knows` whether the plan is new enough for that.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Sequence

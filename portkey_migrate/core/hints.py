@@ -3,8 +3,6 @@
 A screen folds prose, but what the operator copies has to stay on one line. So the two are separate fields, and nothing searches a sentence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The items of a recipe: steps, undos of steps, checks, and questions to the operator."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 

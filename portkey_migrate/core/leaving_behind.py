@@ -1,7 +1,5 @@
 """The lines for `leave-behind` in phases/migration.yaml, as a remedy prints them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 

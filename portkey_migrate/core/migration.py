@@ -1,7 +1,5 @@
 """What checks and steps can ask about the migration as a whole. The engine answers from the journal (`moves/subjects/subjects.py`)."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A question that does not hold up the command: it ends by itself when its answer is no longer needed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Self
 

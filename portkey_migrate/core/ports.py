@@ -3,8 +3,6 @@
 All other packages use these interfaces. Only `commands/session/connections.py` chooses between the real implementations and those of the lab.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass

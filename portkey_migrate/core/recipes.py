@@ -4,8 +4,6 @@ A method has two functions. `forward(app, inventory)` returns the items that lea
 each state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal

@@ -1,7 +1,5 @@
 """Numbers of bytes: their units, and how messages write them."""
 
-from __future__ import annotations
-
 MIB = 2**20
 GIB = 2**30
 

@@ -4,8 +4,6 @@
 For example, two apps with soaks of 48 hours take 48 hours if both move before the first commit, and 96 if each is committed in turn.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import NamedTuple

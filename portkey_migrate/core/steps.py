@@ -4,8 +4,6 @@ A step defines the object, the wanted values, and how to verify the result. It d
 move and in a rollback. It is a dataclass whose fields can be stored as JSON, so the engine can create it again from a row of the journal.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import Field, asdict, dataclass, field, fields

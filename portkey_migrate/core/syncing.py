@@ -1,7 +1,5 @@
 """Makes files and their names on the operator's computer survive a power failure."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """Renders the Markdown pages that `migrate` writes for the owner."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Text for people and for shells: quoting, durations and plurals."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Sequence

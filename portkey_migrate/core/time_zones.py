@@ -1,7 +1,5 @@
 """Looks zones up in the time zone database: the name of the zone that a clock follows, and the file of a zone."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from functools import cache

@@ -4,8 +4,6 @@ Its readers disagree about text without quotes: YAML 1.1 takes `no` and `12:30` 
 and PyYAML quotes only the first kind. So text has quotes unless it has a shape that is text for all of them.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping, Sequence

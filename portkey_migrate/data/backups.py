@@ -1,7 +1,5 @@
 """The app's backups by VolSync: not empty, more than one, and written by one ReplicationSource."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """The data of an app: its volumes with their ways, its shares, databases and backups."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple

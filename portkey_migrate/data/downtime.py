@@ -1,7 +1,5 @@
 """How long an app will be down while its data moves, or all apps if the machines are converted at once: the estimate, and its check."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime

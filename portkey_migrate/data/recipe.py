@@ -4,8 +4,6 @@ A volume that is bound or mounted again (`inventory.reused`) has one set of data
 that only one cluster writes. A volume that is copied or exported (`inventory.copied`) gets a new claim on Talos, which is filled in passes.
 """
 
-from __future__ import annotations
-
 from portkey_migrate.apps.pods.folder_mounts import change_of_definition
 from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo

@@ -4,8 +4,6 @@ A client has stopped writing only if four conditions are true (facts/ceph#frozen
 no watcher, and the node has responded since. Ceph stops listing a frozen client after 30 s, but the client can continue to write later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

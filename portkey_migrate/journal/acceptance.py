@@ -1,7 +1,5 @@
 """Accepts a journal that was written elsewhere, modified or restored, after the operator has confirmed it."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

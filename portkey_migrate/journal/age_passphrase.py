@@ -14,8 +14,6 @@ So this module runs scrypt, verifies the MAC, and gives pyrage the same file wit
 and must never leave the memory. tests/servers/services/test_real_age.py tests this against the program `age`.
 """
 
-from __future__ import annotations
-
 import hmac
 import re
 from base64 import b64decode, b64encode

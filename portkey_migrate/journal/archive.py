@@ -7,8 +7,6 @@ credentials/     the secrets and the kubeconfig of Talos, the password of the ex
 settings.yaml    the settings of the operator
 """
 
-from __future__ import annotations
-
 import io
 import json
 import tarfile
@@ -67,7 +65,7 @@ class Archive:
                 raise NewerSchema(f"{name} has format {values['format']}, and this version reads format {FORMAT}", why="Install a newer version")
             known = {field.name: values[field.name] for field in fields(Manifest) if field.name in values}
             manifest = Manifest(**{**known, "position": tuple(values["position"])})
-        except (tarfile.TarError, EOFError, OSError, KeyError, TypeError, ValueError):
+        except tarfile.TarError, EOFError, OSError, KeyError, TypeError, ValueError:
             raise CopyRefused(f"{name} is not a copy of a journal", why="`migrate state backup` did not write it") from None
         if outside := next((path for path in files if path.startswith("/") or ".." in PurePosixPath(path).parts), ""):
             raise CopyRefused(f"{name} is not a copy of a journal", why=f"It has a file outside of its directories: {outside!a}")

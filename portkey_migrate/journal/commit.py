@@ -3,8 +3,6 @@
 Held statements are a list in memory and not an open transaction, because no transaction may be open while a call is sent.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sqlite3
@@ -13,7 +11,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from threading import RLock
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.core.errors import JournalUnusable, JournalUnwritable
 from portkey_migrate.journal import lock
@@ -25,7 +23,6 @@ if TYPE_CHECKING:
 
     from portkey_migrate.journal.seal import Seal
 
-T = TypeVar("T")
 #: A statement, followed by the values of its parameters.
 Question = tuple["Executable", *tuple[Hashable, ...]]
 
@@ -58,7 +55,7 @@ class Commits:
         if self._held:
             self.write(lambda _db: None, tables=())
 
-    def write(self, act: Callable[[Connection], T], tables: Collection[str] | None = None) -> T:
+    def write[T](self, act: Callable[[Connection], T], tables: Collection[str] | None = None) -> T:
         """Commits all held statements and `act`, synced to disk. If `act` raises an error, nothing is written and the statements stay held.
 
         `tables`: the only ones that `act` changes. None: it may change any.
@@ -91,7 +88,7 @@ class Commits:
                 yield self._connection
                 self.db.execute("ROLLBACK")
 
-    def answer(self, question: Question, query: Callable[[Connection], T]) -> T:
+    def answer[T](self, question: Question, query: Callable[[Connection], T]) -> T:
         """The result of a query, kept until one of its tables changes. Each step asks the same questions, and no other process may write."""
         with self._lock:
             self._refuse_if_broken()
@@ -103,7 +100,7 @@ class Commits:
                 self._answers[question] = result
             return result
 
-    def image(self, query: Callable[[Connection], T]) -> tuple[T, bytes]:
+    def image[T](self, query: Callable[[Connection], T]) -> tuple[T, bytes]:
         """The database as one file, and the result of a query at the same moment. Held statements are not in it."""
         with self._lock:
             self._refuse_if_broken()

@@ -3,8 +3,6 @@
 The owner of the connection begins and ends transactions itself. It is in autocommit mode, so a statement outside of one leaves none open.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress

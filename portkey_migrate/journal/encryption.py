@@ -4,8 +4,6 @@ A passphrase costs a second of scrypt each time, and would have to be known to e
 each copy. The public half of that key is kept as private as a secret: whoever lacks it cannot make a copy that the key opens.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import asdict, dataclass, field
@@ -52,7 +50,7 @@ class CopyKey:
             return cls(**json.loads(state_files.read(path)))
         except FileNotFoundError:
             return None
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             raise Usage(f"{path} is not a key for copies of the journal", hint="migrate state backup --new-passphrase") from None
 
     def save(self, credentials: Path) -> None:
@@ -94,7 +92,7 @@ def opened_identity(identity: bytes, passphrase: str, place: str) -> Any:
     """The private key of the copy in a place. `identity`: as in `CopyKey`."""
     try:
         return pyrage.x25519.Identity.from_str(_open(identity, passphrase).decode(errors="replace").strip())
-    except (pyrage.DecryptError, pyrage.IdentityError):
+    except pyrage.DecryptError, pyrage.IdentityError:
         raise CopyRefused(_UNOPENED.format(place), why="The passphrase is wrong, or its key was changed", hint="migrate state restore") from None
 
 
@@ -103,7 +101,7 @@ def decrypt(encrypted: bytes, identity: bytes, passphrase: str, place: str) -> b
     opened = opened_identity(identity, passphrase, place)
     try:
         return bytes(pyrage.decrypt(encrypted, [opened]))
-    except (pyrage.DecryptError, OSError):  # a damaged part after the header is an error of reading
+    except pyrage.DecryptError, OSError:  # a damaged part after the header is an error of reading
         raise CopyRefused(
             _UNOPENED.format(place), why="It was changed after `migrate` stored it", hint=Hint("migrate state restore FILE", "from a backup")
         ) from None

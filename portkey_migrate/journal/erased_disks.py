@@ -3,8 +3,6 @@
 A configuration that was sent proves nothing: Talos downloads its installer before it writes, and that can fail (facts/talos#a-failed-installation).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import Enum, auto
 

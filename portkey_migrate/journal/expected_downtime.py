@@ -8,8 +8,6 @@ The first source that exists decides:
 An earlier downtime counts only if one command has begun and ended it as planned. Any other has the length of a fault, or of the operator's absence.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime

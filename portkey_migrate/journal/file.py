@@ -4,8 +4,6 @@ The file is only opened through SQLite, never with `open()`: POSIX locks belong 
 release the locks of SQLite.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import stat

@@ -1,7 +1,5 @@
 """The changes that the next steps of an app will make, as the journal stores them for a restore (`moves/lost_computer/write_ahead.py`)."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Each change of the tables or of the stored JSON that an older version would misr
 Nothing here imports a step, a recipe or `tables.py`: those follow today's format, and an upgrade must stay the same.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Callable, Mapping

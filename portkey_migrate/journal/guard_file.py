@@ -3,8 +3,6 @@
 It is not in the journal, because only the command that holds the lock writes there.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -58,7 +56,7 @@ def load(state: Path) -> GuardRecord:
         parts = (values["rollbackEnded"], values.get("wrong", {}), values.get("changes", {}))
         dated = ({str(key): (datetime.fromisoformat(at).isoformat(), str(what)) for key, (at, what) in part.items()} for part in parts)
         return GuardRecord(frozenset(map(str, values["told"])), *dated)
-    except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
+    except FileNotFoundError, ValueError, KeyError, TypeError, AttributeError:
         return GuardRecord(frozenset(), {})
 
 

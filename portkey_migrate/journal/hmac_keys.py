@@ -4,8 +4,6 @@ The key is not in the journal, because journals are copied and sent to others fo
 its HMAC. The journal contains a digest of the key. Without it, a wrong key would look as if every Secret had changed.
 """
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 from typing import Final
@@ -33,7 +31,7 @@ def load(state: Path, expected: str) -> bytes:
         raise JournalUnusable(f"other users of this machine can read {path}", why="it is a key", hint=f"chmod 600 {shell_word(path)}")
     try:
         key = bytes.fromhex(state_files.read(path).decode("ascii"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         key = b""
     if digest(key) != expected:
         raise JournalUnusable(

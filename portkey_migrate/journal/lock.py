@@ -7,8 +7,6 @@ A reader sees whether the lock is held by taking it shared for a moment, and a w
 (docs/decisions/0113-the-same-code-on-linux-and-macos.md).
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -32,7 +30,7 @@ def _read_holder(state: Path) -> Holder | None:
     try:
         data = json.loads(state_files.read(state / NAME))
         return Holder(data["who"], data["host"], data["pid"], datetime.fromisoformat(data["since"]))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
 
 

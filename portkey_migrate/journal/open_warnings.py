@@ -1,7 +1,5 @@
 """The warnings that commands have shown, until their cause is gone. Each is one row of the table `meta`, which earlier versions ignore."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import NamedTuple

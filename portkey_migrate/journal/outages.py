@@ -3,8 +3,6 @@
 An outage usually spans several transitions: it begins in the one to `quiesced` and ends in the one to `routed`, or in a rollback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime

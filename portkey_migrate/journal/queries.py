@@ -1,14 +1,12 @@
 """Reads the journal for the engine. The writer and read-only commands use the same queries."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager
 from functools import cache, cached_property, lru_cache
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from sqlalchemy import Connection, Executable, Select
 
@@ -19,12 +17,10 @@ from portkey_migrate.journal import file, formats, statements
 from portkey_migrate.journal.commit import Question, words_of
 from portkey_migrate.journal.connection import connected
 from portkey_migrate.journal.read import reading, reading_as_stored
-from portkey_migrate.journal.rows import CheckRecord, Pin, Position, R, Row, Subject, Transition, from_cells, text
+from portkey_migrate.journal.rows import AnyRow, CheckRecord, Pin, Position, Row, Subject, Transition, from_cells, text
 from portkey_migrate.journal.tables import schema
 from portkey_migrate.journal.to_undo import transitions_to_undo
 from portkey_migrate.journal.trials import RecordedTrial, latest_trials
-
-T = TypeVar("T")
 
 
 class Queries:
@@ -33,11 +29,11 @@ class Queries:
     def _read(self) -> AbstractContextManager[Connection]:
         raise NotImplementedError
 
-    def _answer(self, question: Question, query: Callable[[Connection], T]) -> T:
+    def _answer[T](self, question: Question, query: Callable[[Connection], T]) -> T:
         with self._read() as db:
             return query(db)
 
-    def _select(self, row: type[R], statement: Executable, **values: object) -> list[R]:
+    def _select[R: AnyRow](self, row: type[R], statement: Executable, **values: object) -> list[R]:
         def query(db: Connection) -> list[R]:
             return [self._from_cells(row, tuple(cells)) for cells in db.execute(statement, values).all()]
 
@@ -53,7 +49,7 @@ class Queries:
         return {pin.role: pin for pin in self._select(Pin, statements.PINS)}
 
     def position(self) -> Position:
-        return self._answer((statements.POSITION,), lambda db: Position(*db.execute(statements.POSITION).one()))
+        return self._answer((statements.POSITION,), lambda db: Position._make(db.execute(statements.POSITION).one()))
 
     def _meta_value(self, name: str) -> str:
         with self._read() as db:
@@ -171,7 +167,7 @@ class ReadOnlyJournal(Queries):
         self.world, self.lineage, self.key_digest = meta.get("world", ""), meta.get("lineage", ""), meta.get("key", "")
         self._answers_without_file: dict[Question, Any] = {}
 
-    def _answer(self, question: Question, query: Callable[[Connection], T]) -> T:
+    def _answer[T](self, question: Question, query: Callable[[Connection], T]) -> T:
         """A file can change at any time, but the answers of an empty journal do not. `migrate preflight` asks them many times for each app."""
         if self._path.exists():
             return super()._answer(question, query)

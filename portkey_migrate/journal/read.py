@@ -4,8 +4,6 @@ It works while another process moves apps, and after a writer was killed. With 1
 index.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sqlite3

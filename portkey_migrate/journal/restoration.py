@@ -1,7 +1,5 @@
 """Writes the journal of a copy into state/. It appears last and complete, so a kill leaves either the earlier journal, or none, or this one."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager

@@ -4,8 +4,6 @@ JSON is written with sorted keys, so the same rows always give the same bytes. I
 prevent a write.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Callable, Mapping, Sequence
@@ -13,7 +11,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from functools import partial
 from types import MappingProxyType
-from typing import Any, ClassVar, Literal, NamedTuple, TypeVar
+from typing import Any, ClassVar, Literal, NamedTuple
 
 from portkey_migrate.core.model import Change, Direction, Ref
 from portkey_migrate.core.model.relocation import RELOCATE
@@ -262,22 +260,22 @@ class CheckRecord:
     data: Mapping[str, Any] = field(default_factory=dict)
 
 
-R = TypeVar("R", Pin, Subject, Transition, Row, CheckRecord)
+type AnyRow = Pin | Subject | Transition | Row | CheckRecord
 
 
-def column_names(row: type[R]) -> tuple[str, ...]:
+def column_names[R: AnyRow](row: type[R]) -> tuple[str, ...]:
     """The columns of a row, in the order of its fields."""
     return row.__match_args__
 
 
-def from_cells(row: type[R], cells: Sequence[Any]) -> R:
+def from_cells[R: AnyRow](row: type[R], cells: Sequence[Any]) -> R:
     """A row from its cells, in the order of `column_names`. A NULL gives the default of its field."""
     decoders = row.decoders
     named = zip(column_names(row), cells, strict=True)
     return row(**{name: decoders[name](cell) if name in decoders else cell for name, cell in named if cell is not None})
 
 
-def select(db: sqlite3.Connection, row: type[R], rest: str = "", values: Sequence[Any] | Mapping[str, Any] = ()) -> list[R]:
+def select[R: AnyRow](db: sqlite3.Connection, row: type[R], rest: str = "", values: Sequence[Any] | Mapping[str, Any] = ()) -> list[R]:
     """The rows of a table. `rest`: the part of the SELECT after the name of the table."""
     columns = ", ".join(f'"{name}"' for name in column_names(row))  # quoted because `transition` and `check` are words of SQL
     return [from_cells(row, cells) for cells in db.execute(f"SELECT {columns} FROM {row.table} {rest}", values)]

@@ -5,8 +5,6 @@ The seal is written in the same commit as the rows, so it is valid after a crash
 triggers report. The key is stored outside of the repository (trust.py).
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 import os

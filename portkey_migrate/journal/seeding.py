@@ -1,7 +1,5 @@
 """Adds the plan's subjects to the journal, and updates their phase, position and method. It never changes a state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

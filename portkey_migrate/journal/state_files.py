@@ -4,8 +4,6 @@ A cloned repository or an archive may contain a state/ folder with links, FIFOs 
 user, for example a shell startup file. So only regular files that belong to this user are read or written.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

@@ -4,19 +4,17 @@ They are built once, because building one takes longer than running it. The para
 written to that column. Those that select a row begin with `its_`.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from sqlalchemy import ColumnElement, Integer, Select
 from sqlalchemy.dialects import sqlite
 from sqlmodel import and_, bindparam, case, cast, col, delete, func, insert, or_, select, text, update
 
-from portkey_migrate.journal.rows import PINS_USED_BY, CheckRecord, Pin, R, Row, Subject, Transition, column_names
+from portkey_migrate.journal.rows import PINS_USED_BY, AnyRow, CheckRecord, Pin, Row, Subject, Transition, column_names
 from portkey_migrate.journal.tables import CheckResults, Lock, Made, Meta, Pins, RollbackRecipes, Rows, Subjects, Table, Transitions
 
 
-def _select(table: type[Table], row: type[R]) -> Select[Any]:
+def _select(table: type[Table], row: type[AnyRow]) -> Select[Any]:
     """The cells of which `rows.from_cells` makes a `row`."""
     statement: Select[Any] = select(*(getattr(table, name) for name in column_names(row)))
     return statement

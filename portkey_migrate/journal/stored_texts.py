@@ -1,7 +1,5 @@
 """The sentences that journals of all releases store in place of a value. Only this module reads meaning out of them, so none may be reworded."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from portkey_migrate.core.hints import FileEdit, Fix

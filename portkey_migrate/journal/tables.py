@@ -4,8 +4,6 @@ The engine reads and writes them with `statements.py`. The database itself check
 sealed and compared, so a change of it is a new format.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from typing import ClassVar
 

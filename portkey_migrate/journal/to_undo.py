@@ -1,7 +1,5 @@
 """What rollbacks have not undone: whole transitions, and single objects. It must be fast to import, because `migrate status` uses it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Reads the trials of the apps that are prepared. A trial from before the latest preparation was about other objects, and does not count."""
 
-from __future__ import annotations
-
 import sqlite3
 from datetime import datetime
 from typing import Any, NamedTuple

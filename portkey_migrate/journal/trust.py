@@ -7,8 +7,6 @@ steps. Any other journal is refused until the operator accepts it with `migrate 
 This module must be fast to import, because `migrate status` uses it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Mapping
@@ -42,7 +40,7 @@ def load_key(lineage: str) -> tuple[bytes, int] | None:
         key, commits = state_files.read(path).decode("ascii").split()
         # If the home folder is a Git checkout, this file could come from the repository. Git does not restore the mode 0600, so others can read it.
         return None if path.stat().st_mode & 0o077 else (bytes.fromhex(key), int(commits))
-    except (OSError, ValueError, NotAJournal):
+    except OSError, ValueError, NotAJournal:
         return None
 
 
@@ -59,7 +57,7 @@ def confirmed_commands(lineage: str) -> frozenset[str]:
     try:
         lines = state_files.read(path).decode("ascii").split()
         return frozenset() if path.stat().st_mode & 0o077 else frozenset(lines)  # as in `load_key`
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return frozenset()
 
 

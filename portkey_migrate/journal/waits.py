@@ -1,7 +1,5 @@
 """Finds what the entrances have counted for a downtime. The count is a row of the transition that ends it, or of the next one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from itertools import takewhile

@@ -16,8 +16,6 @@ This is what the journal knows. Before a rollback begins, the check `rollback-is
 volumes are.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 from enum import Enum, auto

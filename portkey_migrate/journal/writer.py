@@ -4,8 +4,6 @@ Other writes are held in memory and need no sync of their own: the next commit i
 one sync. If the process dies before a held write is committed, the next command checks the object again.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
@@ -32,7 +30,7 @@ from portkey_migrate.journal.formats import stamped
 from portkey_migrate.journal.lock import is_held, locked_error
 from portkey_migrate.journal.open_warnings import OpenWarning
 from portkey_migrate.journal.outages import is_down
-from portkey_migrate.journal.queries import Queries, T, rollback_recipe, subject
+from portkey_migrate.journal.queries import Queries, rollback_recipe, subject
 from portkey_migrate.journal.read import holder_of
 from portkey_migrate.journal.restoration import MARGIN
 from portkey_migrate.journal.rows import (
@@ -385,7 +383,7 @@ class Journal(Queries):
     def image(self) -> tuple[Position, bytes]:
         """The journal as one file, with its position."""
         self._commits.flush()
-        return self._commits.image(lambda db: Position(*db.execute(statements.POSITION).one()))
+        return self._commits.image(lambda db: Position._make(db.execute(statements.POSITION).one()))
 
     def next_transition_id(self) -> int:
         with self._read() as db:
@@ -471,7 +469,7 @@ class Journal(Queries):
     def _read(self) -> AbstractContextManager[Connection]:
         return self._commits.read()
 
-    def _answer(self, question: Question, query: Callable[[Connection], T]) -> T:
+    def _answer[T](self, question: Question, query: Callable[[Connection], T]) -> T:
         return self._commits.answer(question, query)
 
     def _set_meta(self, name: str, value: str) -> None:

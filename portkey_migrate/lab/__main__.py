@@ -1,7 +1,5 @@
 """`python -m portkey_migrate.lab`: one lab in a separate process. `migrate lab up` starts it."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

@@ -8,8 +8,6 @@ They can be in any `namespaces`, also beside other apps, so its workloads and Po
 `volumes-on` has the node of K3s for a claim, NAMESPACE/NAME, whose volume is a folder. Without it, the scheduler chooses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 

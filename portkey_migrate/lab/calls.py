@@ -3,8 +3,6 @@
 A request that was sent can take effect even if its caller is killed.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Copies of the simulation with the journal, and the crash points at which they are made. A copy can be continued any number of times."""
 
-from __future__ import annotations
-
 import pickle
 import shutil
 from dataclasses import dataclass

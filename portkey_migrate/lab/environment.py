@@ -5,8 +5,6 @@ It is the part `environment` of the simulation.
 Reproduces facts/simplifications#argo-cd, facts/external-dns#wildcards-and-caches and facts/simplifications#network.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import dataclass, field

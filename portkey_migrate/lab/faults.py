@@ -3,8 +3,6 @@
 A new fault is a class in `FAULTS`: the command line and the random draw find it by its name.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import re
@@ -244,7 +242,7 @@ class CallHook:
             return True
         try:
             replicas = json.loads(request.body or b"{}").get("spec", {}).get("replicas")
-        except (ValueError, AttributeError):
+        except ValueError, AttributeError:
             return False
         return replicas is not None and (replicas > 0 if self.replicas < 0 else replicas == self.replicas)
 

@@ -1,7 +1,5 @@
 """Objects and secret values that the lab itself creates, in a world's beginning or with a component of a cluster."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ The sources: facts/simplifications#durations.
 Each purpose has its own random numbers (`world.rng("latency:NAME")`), so a retry of `migrate` does not change when a Pod starts.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

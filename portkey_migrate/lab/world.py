@@ -3,8 +3,6 @@
 The clock advances only by events `(time, seq, action, args)`, one after the other, while all threads of `migrate` wait.
 """
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections import Counter

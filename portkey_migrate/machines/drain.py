@@ -1,7 +1,5 @@
 """Drains: moves the Pods of a cordoned node to other nodes. The object `Drain` lists what is left (`systems/kube/drain.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 They are repeated before each phase that converts machines, if the newest snapshot is older than a day.
 """
 
-from __future__ import annotations
-
 from portkey_migrate.core.items import Check, Recipe
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.recipes import Method

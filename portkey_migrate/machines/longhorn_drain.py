@@ -1,7 +1,5 @@
 """What a drain of K3s means to Longhorn, beyond its disruption budgets (facts/longhorn#instance-managers, facts/longhorn#fewer-nodes)."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Sequence
 

@@ -1,7 +1,5 @@
 """Nodes of both clusters: cordons and deletes them, restores their labels, and removes their member from K3s' etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from portkey_migrate.core.cluster.context import Context

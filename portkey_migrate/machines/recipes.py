@@ -4,8 +4,6 @@
 K3s was stopped and exported. `create` makes a new VM.
 """
 
-from __future__ import annotations
-
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Recipe, Undo, undo
 from portkey_migrate.core.model import NEW_NODE, STOPPED_NODE, Node, NodeInventory
 from portkey_migrate.core.model.hardware import Disk

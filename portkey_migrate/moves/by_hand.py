@@ -1,7 +1,5 @@
 """Finds the apps that the operator has moved or deleted without `migrate`, and reads the inventory of a moved one from Talos."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

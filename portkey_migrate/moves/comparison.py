@@ -3,8 +3,6 @@
 Each cluster is compared with its own recorded state, because some objects differ on purpose. What is equal on both now is no difference.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -4,8 +4,6 @@ This runs while the app is `planned`. The result is recorded with the first tran
 here, before anything is changed.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace

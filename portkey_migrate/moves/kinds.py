@@ -3,11 +3,9 @@
 So the engine contains no names of kinds or states. `state_machines/` declares each state machine, with the guards on its arrows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, ClassVar, Final, Generic, Never, TypeVar
+from typing import Any, ClassVar, Final, Never
 
 from portkey_migrate.apps.fence_policy import with_fences
 from portkey_migrate.apps.gitops import takeover
@@ -66,16 +64,14 @@ from portkey_migrate.systems.proxmox import proxmox_of
 from portkey_migrate.traffic.acme import task as traefik_certificates
 from portkey_migrate.traffic.addresses import ingress_address
 
-_Inventory = TypeVar("_Inventory", bound=Inventory)
 
-
-class Kind(Generic[_Inventory]):
+class Kind[Found: Inventory]:
     """One kind. Some kinds have no section in the plan. Their subjects are defined in the phases."""
 
     name: ClassVar[str]
     has_steps: ClassVar[bool] = True  # False: its state follows from other subjects, like that of a phase
     changes_machines: ClassVar[bool] = False  # then only one subject is moved at a time, and only if the snapshots are new enough
-    inventory: type[_Inventory] | None = None  # the dataclass that `discover` returns
+    inventory: type[Found] | None = None  # the dataclass that `discover` returns
     lifecycle: ClassVar[Lifecycle]  # the usual state machine, which an unknown or empty method has too
     by_strategy: ClassVar[Mapping[str, Lifecycle]] = {}  # the state machines that take the place of `lifecycle` with some strategies
     by_method: ClassVar[Mapping[str, Lifecycle]] = {}  # those of methods that have the same one with each strategy
@@ -92,7 +88,7 @@ class Kind(Generic[_Inventory]):
         """Reads the objects of a subject from the source cluster. `data`: the value of `Guarantee.data`."""
         return None
 
-    def restore(self, recorded: Mapping[str, Any]) -> _Inventory | None:
+    def restore(self, recorded: Mapping[str, Any]) -> Found | None:
         """The inventory that was recorded with a transition. A later version can add fields without a new format."""
         if not recorded or (inventory := self.inventory_of(recorded)) is None:
             return None
@@ -105,7 +101,7 @@ class Kind(Generic[_Inventory]):
                 hint="migrate history",
             ) from None
 
-    def inventory_of(self, recorded: Mapping[str, Any]) -> type[_Inventory] | None:
+    def inventory_of(self, recorded: Mapping[str, Any]) -> type[Found] | None:
         """The dataclass of a recorded inventory."""
         return self.inventory
 

@@ -1,7 +1,5 @@
 """All methods: the ways in which an app is moved, a machine gets Talos, or a task is done."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS_TASK

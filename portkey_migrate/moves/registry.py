@@ -1,7 +1,5 @@
 """All steps and checks, by the ids that journals, plans and state machines use."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import wraps

@@ -3,8 +3,6 @@
 The parts know nothing of apps, plans and runbooks. Whatever depends on those is a hook, which `MoveHooks` in `execution.py` implements.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol

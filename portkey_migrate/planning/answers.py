@@ -1,7 +1,5 @@
 """What an owner has decided in a plan, as far as a new proposal depends on it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple

@@ -1,12 +1,10 @@
 """Everything that `migrate init` knows about a home."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, wraps
 from ipaddress import IPv4Network
-from typing import Any, TypeVar
+from typing import Any
 
 from portkey_migrate.apps.platform.seed import secrets_to_seed
 from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH, MADE_BY
@@ -45,7 +43,6 @@ from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, addre
 
 # ---- the home ----
 
-_Result = TypeVar("_Result")
 _ACCOUNT_FOR_THEM = "Before you decommission K3s, add each to an app's `select` or to `leave-behind`"
 
 
@@ -228,14 +225,14 @@ class Home:
         return [str(place["ip"]) for one in found for place in value_at(one, "status.loadBalancer.ingress") or [] if place.get("ip")]
 
 
-def once_per_home(compute: Callable[[Home], _Result]) -> Callable[[Home], _Result]:
+def once_per_home[Result](compute: Callable[[Home], Result]) -> Callable[[Home], Result]:
     """Keeps the result of a function with its home, as `cached_property` does. Many parts of a plan ask for it."""
 
     @wraps(compute)
-    def remembered(home: Home) -> _Result:
+    def remembered(home: Home) -> Result:
         if compute.__qualname__ not in vars(home):
             vars(home)[compute.__qualname__] = compute(home)
-        result: _Result = vars(home)[compute.__qualname__]
+        result: Result = vars(home)[compute.__qualname__]
         return result
 
     return remembered

@@ -1,7 +1,5 @@
 """The version of Kubernetes that a cluster runs, and the one that a new Talos gets."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.known_products import VERSIONS
 from portkey_migrate.core.model.talos_settings import KUBERNETES_OF_TALOS, minor

@@ -4,8 +4,6 @@ The exit status of `rbd` is an errno. 1 is ambiguous, and after 110 the outcome 
 facts/ceph#exit-codes-and-json).
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import re

@@ -1,7 +1,5 @@
 """Reads the settings with which a plan installs Cilium, and those of its ConfigMap."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import reduce

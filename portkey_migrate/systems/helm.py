@@ -1,7 +1,5 @@
 """Recognizes the commands of a plan that install a Helm chart, and derives those that download it, render it, and ask for its release."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

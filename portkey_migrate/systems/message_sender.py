@@ -4,8 +4,6 @@ It reads one job a line, as JSON, and writes the result of each. Each destinatio
 answer delays no other.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

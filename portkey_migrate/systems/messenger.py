@@ -3,8 +3,6 @@
 No method but `close` ever waits, so a service that is slow or hangs cannot delay a move.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import select

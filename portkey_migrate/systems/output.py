@@ -1,7 +1,5 @@
 """Output of another program that is changed, empty or cut off. It is unknown, and must never be taken for "there is nothing"."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -21,5 +19,5 @@ def parsing(what: str, program: str, output: str | None) -> Iterator[None]:
     """Turns a parser's failure into `not_understood`. So a parser takes each value that it needs by its key, without a default."""
     try:
         yield
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         raise not_understood(what, program, output) from None

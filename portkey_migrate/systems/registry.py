@@ -1,7 +1,5 @@
 """Asks a registry whether it has an image, and for which processors, without credentials (facts/talos#the-installer-image)."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping
@@ -72,7 +70,7 @@ class Registry(System):
             else:
                 platforms = [self._document(image, f"blobs/{manifest['config']['digest']}")]
             return frozenset(str(platform["architecture"]) for platform in platforms if platform["os"] == "linux")
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             raise Unreachable(f"{image.host} does not name its architectures") from None
 
     def _document(self, image: Image, path: str) -> Any:

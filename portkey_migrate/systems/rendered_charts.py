@@ -1,7 +1,5 @@
 """Reads the output of `helm template`. It has the values of Secrets, so it stays in memory, and those are replaced before it leaves here."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -58,7 +56,7 @@ def objects_in(output: str, masked: Callable[[Manifest], Manifest]) -> list[Rend
 def _manifests(text: str, source: str) -> Iterator[Manifest]:
     try:
         document = yaml.load(text, _Loader)  # noqa: S506 (it is a safe loader)
-    except (yaml.YAMLError, ValueError):
+    except yaml.YAMLError, ValueError:
         raise Blocked(f"what Helm has rendered from {source} cannot be read") from None
     is_list = isinstance(document, Mapping) and str(document.get("kind")).endswith("List") and "items" in document
     for manifest in document["items"] or () if is_list else [document]:

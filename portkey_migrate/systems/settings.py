@@ -17,8 +17,6 @@ Options override the environment (KUBECONFIG), which overrides the
 file if it has the context. The file contains no secrets, only references to them (`env:`, `file:`, `cmd:`).
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Reads the static configuration of Traefik, which can stand in its variables, in its arguments, or in a file."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

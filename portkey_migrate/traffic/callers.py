@@ -3,8 +3,6 @@
 A move without relays has none of them.
 """
 
-from __future__ import annotations
-
 from portkey_migrate.core.items import Item, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.inventory import BY_QUOTA

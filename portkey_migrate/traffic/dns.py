@@ -4,8 +4,6 @@ Names are looked up with the resolver of this computer. `migrate` changes no DNS
 back in a rollback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Checks and annotations of external-dns, which writes the DNS records of a cluster's routes and Services."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from itertools import pairwise
 from typing import Any

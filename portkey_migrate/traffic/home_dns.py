@@ -1,7 +1,5 @@
 """What one evening needs of names. A DNS server on K3s is down from the stop of the apps until it starts on Talos."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 from urllib.parse import urlsplit

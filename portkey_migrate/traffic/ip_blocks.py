@@ -3,8 +3,6 @@
 The remedy puts `namespaceSelector: {}` beside the `ipBlock`. That admits what K3s admits today: also relays, and callers that no object names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Whether names resolve after a move as they did before: on this computer, and at an app that is a DNS server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Finds what an app needs of the network of K3s, and what neither a relay nor Talos gives it: UDP, and addresses inside the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
 from typing import Any, cast

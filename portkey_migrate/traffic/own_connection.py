@@ -1,7 +1,5 @@
 """Finds what a move needs of the app that it stops. Without its DNS server or its VPN, `migrate` could neither go on nor roll back."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Whether the NetworkPolicies of an app admit and refuse on Talos what they do on K3s."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import chain
 

@@ -4,11 +4,9 @@ Each method of `Traffic` returns the items for one place of a recipe. A connecti
 leads to a relay only while the other one leads to the app alone, so no connection can circle.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import ClassVar, TypeVar
+from typing import ClassVar
 
 from portkey_migrate.apps.workloads.scaling import Scale, Suspend
 from portkey_migrate.core.items import Check, Item, Undo, undo
@@ -45,7 +43,6 @@ _RESERVE = 0.5
 TIME_TO_LIVE = {"source": 5.0, "target": 30.0}
 #: kube-proxy writes its rules at most once in these seconds, so callers reach a Pod later than an ingress controller can.
 _RULES_OF_NODES = 1.0
-_Leaving = TypeVar("_Leaving", ActivateRelay, EndBridge, SelectOnlyRelays)
 
 
 @dataclass(frozen=True)
@@ -206,7 +203,7 @@ class Traffic:
     def _end_bridges(self, side: Side) -> list[EndBridge]:
         return self._until_forgotten([EndBridge(side, bridge.relay, bridge.service) for bridge in self._bridges(side, self.inventory.relays)])
 
-    def _until_forgotten(self, steps: Sequence[_Leaving]) -> list[_Leaving]:
+    def _until_forgotten[Leaving: (ActivateRelay, EndBridge, SelectOnlyRelays)](self, steps: Sequence[Leaving]) -> list[Leaving]:
         """`steps` take Pods out of their Services. The last one waits until no caller uses these Pods, which stop answering soon after."""
         return [replace(step, settle=self._settle(step.side, self.inventory.relays)) if step is steps[-1] else step for step in steps]
 

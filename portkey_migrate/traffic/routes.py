@@ -1,7 +1,5 @@
 """The routes of an app: where they lead users, and whether Talos can serve them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

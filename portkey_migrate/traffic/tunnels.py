@@ -1,7 +1,5 @@
 """Keeps a tunnel from a Talos that lacks routes. Its origin is the ingress controller of its own cluster, which has no route of a `planned` app."""
 
-from __future__ import annotations
-
 from itertools import takewhile
 from typing import NamedTuple, cast
 

@@ -1,7 +1,5 @@
 """Operators paste commands from messages into a shell. All values in them are quoted."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from pathlib import Path

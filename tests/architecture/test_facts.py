@@ -1,7 +1,5 @@
 """Each citation of docs/facts/ leads to a fact, each fact has evidence, and each part of the lab cites the facts that it reproduces."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

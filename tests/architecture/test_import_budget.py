@@ -3,8 +3,6 @@
 The tests check names, which do not depend on the load of the machine. `benchmarks/cold_start.py` measures the times.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess
@@ -61,7 +59,8 @@ def test_modules_that_are_named_here_exist() -> None:
 
 
 def third_party_libraries(modules: set[str]) -> set[str]:
-    return {name.split(".")[0] for name in modules} - set(sys.stdlib_module_names) - {"portkey_migrate"}
+    standard = {*sys.stdlib_module_names, "_missing_stdlib_info"}  # Python's build generates the last one, and does not list it
+    return {name.split(".")[0] for name in modules} - standard - {"portkey_migrate"}
 
 
 @pytest.fixture

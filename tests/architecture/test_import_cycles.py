@@ -1,7 +1,5 @@
 """No module imports itself through others. A cycle hides which module can be read first."""
 
-from __future__ import annotations
-
 from graphlib import CycleError, TopologicalSorter
 
 import grimp

@@ -1,7 +1,5 @@
 """tests/conftest.py blocks the network, processes and `sleep`, and hides the settings of the user."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

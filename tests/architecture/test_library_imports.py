@@ -3,8 +3,6 @@
 Otherwise more commands would load the library, and replacing it would affect more packages.
 """
 
-from __future__ import annotations
-
 import ast
 import sys
 import tomllib

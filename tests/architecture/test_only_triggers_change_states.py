@@ -1,7 +1,5 @@
 """A subject changes its state only by a trigger of its state machine, so that no change can skip the guards."""
 
-from __future__ import annotations
-
 import ast
 import re
 

@@ -1,7 +1,5 @@
 """Requirements for all steps, formats, errors, checks and scenarios. New ones are tested automatically."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import fields, is_dataclass
 from importlib import import_module

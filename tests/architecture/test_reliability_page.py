@@ -1,7 +1,5 @@
 """docs/develop/reliability.md refers only to existing files, tests and make targets, and contains the current number of regressions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Files that must not be in Git, and the contents of requirements.lock."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Each check of an app with data passes on healthy clusters, and fails when the thing that it checks is wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any

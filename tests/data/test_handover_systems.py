@@ -1,7 +1,5 @@
 """Commands and exit codes of Ceph, statuses of VolSync, and the volumes of an app."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """An RBD image whose name is a shell command. `preflight` and `advance` refuse the app, and its users notice nothing."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A silent node, which does not respond: `migrate` waits for it, or adds its writer to the blocklist of Ceph if the plan allows that."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

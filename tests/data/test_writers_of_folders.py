@@ -1,7 +1,5 @@
 """Everything that can write to an app's NFS folder is found, however it was started."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A clock that advances by itself, fixed ids, a small plan, and a journal on the disk."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Starts a second operator of a journal as a process."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import textwrap

@@ -1,7 +1,5 @@
 """Files that are not a usable journal are refused with an error and an exit status for each case. Nothing is written."""
 
-from __future__ import annotations
-
 import sqlite3
 import stat
 from collections.abc import Callable

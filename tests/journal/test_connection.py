@@ -68,10 +68,11 @@ def test_failed_sync_ends_all_writes(state, tmp_path):
                 print(role, error.exit, error.why)
     """
     trace = tmp_path / "trace"
-    strace = ["strace", "-o", str(trace), "-e", "trace=fdatasync,getppid"]
+    strace = ["strace", "-o", str(trace), "-e", "trace=fsync,fdatasync,getppid"]
     assert start_process(code, tmp_path / "healthy", before=strace).communicate()[0] == ""
-    syncs_before = len(re.findall("fdatasync", trace.read_text().rpartition("getppid")[0]))
-    out, _ = start_process(code, state, before=[*strace, f"--inject=fdatasync:error=EIO:when={syncs_before + 1}"]).communicate()
+    before, _, after = trace.read_text().rpartition("getppid")
+    sync = re.findall("fsync|fdatasync", after)[0]  # depends on the build of SQLite
+    out, _ = start_process(code, state, before=[*strace, f"--inject={sync}:error=EIO:when={before.count(sync) + 1}"]).communicate()
     assert out.splitlines() == ["source 10 disk I/O error", "target 10 disk I/O error"]
 
 

@@ -1,7 +1,5 @@
 """The journal records the uids of the objects that steps create. A rollback deletes no others."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Committed rows survive a crash. Each commit is synced to the disk before it returns."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -104,7 +102,7 @@ def test_rows_of_a_killed_writer_are_readable(state: Path) -> None:
 
 @pytest.mark.strace
 def test_commit_is_synced_before_it_returns(state: Path, tmp_path: Path) -> None:
-    """It takes exactly one fdatasync. The folder is synced after a new journal gets its name."""
+    """It takes exactly one sync, whose call depends on the build of SQLite. The folder is synced after a new journal gets its name."""
     code = """
         def say(what): os.write(1, what.encode() + b"\\n")
         journal = Journal.open(state, world="real", clock=Ports(), ids=Ports(), committed=lambda: say("committed"))
@@ -119,7 +117,7 @@ def test_commit_is_synced_before_it_returns(state: Path, tmp_path: Path) -> None
     events = [text or call for call, text in calls if text or call != "write"]
     last = len(events) - 1 - events[::-1].index("rename")
     assert events[last + 1] == "fsync"  # the folder
-    assert events[-6:] == ["pin", "fdatasync", "committed", "pin", "fdatasync", "committed"]
+    assert events[-6:] in [["pin", sync, "committed"] * 2 for sync in ("fdatasync", "fsync")]
 
 
 @pytest.mark.parametrize("pragma", ["journal_mode", "synchronous"])

@@ -1,7 +1,5 @@
 """Values that are stored in the journal are read back unchanged. Equal values give equal bytes."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta, timezone

@@ -3,8 +3,6 @@
 The key and the number of commits that prove this are stored in the user's own folder, outside the repository.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

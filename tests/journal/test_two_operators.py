@@ -1,7 +1,5 @@
 """One process holds the lock of the journal. Others are told who holds it. Concurrent writers lose no rows."""
 
-from __future__ import annotations
-
 import fcntl
 import signal
 import sqlite3

@@ -1,7 +1,5 @@
 """The journal records moves and rollbacks, and returns them to the engine and to the screens."""
 
-from __future__ import annotations
-
 import random
 import sqlite3
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Each is a run of `migrate rehearse` with the same options, with more checks than
 at every crash point (`lost_computer.py`). The relocations of an app with two volumes get the kills and the duplicates in both directions.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -4,8 +4,6 @@ A second operator restores the journal from the clusters. In one run they finish
 Without the journal, all crash points between two changes of the simulation are alike. So the one after each change stands for them.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

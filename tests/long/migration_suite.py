@@ -4,8 +4,6 @@
 `SAMPLE=TEXT` runs one case of each kind.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -4,8 +4,6 @@ It exits with 1 if one is not clean.
 `make test-lab SUITE=rehearsals ARGS="1-5 app/speedtest"` runs some of them, `SAMPLE=TEXT` a sample (`sampling.py`).
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from pathlib import Path

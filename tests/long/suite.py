@@ -3,8 +3,6 @@
 In a rehearsal, either the lab or `migrate` runs, so each processor runs one rehearsal.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import sys
@@ -12,15 +10,12 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass
-from typing import TypeVar
 
 from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.core.errors import MigrateError
 from tests.passes.record import Run
-
-Job = TypeVar("Job")
 
 
 @dataclass(frozen=True)
@@ -33,7 +28,7 @@ class Outcome:
     differences: frozenset[tuple[str, str]] = frozenset()  # (object, field) that differed
 
 
-def outcomes(suite: str, judge: Callable[[Job], Outcome], all_jobs: Sequence[Job]) -> Iterator[Outcome]:
+def outcomes[Job](suite: str, judge: Callable[[Job], Outcome], all_jobs: Sequence[Job]) -> Iterator[Outcome]:
     """Prints, records and returns each result as soon as it is available. Jobs start in the given order. `judge` must be a module-level function."""
     if os.environ.get("LIST_CASES"):  # for `make proved`
         sys.stdout.write("".join(f"{job}\n" for job in all_jobs))
@@ -68,12 +63,12 @@ def exit_status(main: Callable[[list[str]], int]) -> int:
         return error.exit
 
 
-def _timed_job(judge: Callable[[Job], Outcome], job: Job) -> tuple[Outcome, float]:
+def _timed_job[Job](judge: Callable[[Job], Outcome], job: Job) -> tuple[Outcome, float]:
     began = time.monotonic()
     return _run_job(judge, job), time.monotonic() - began
 
 
-def _run_job(judge: Callable[[Job], Outcome], job: Job) -> Outcome:
+def _run_job[Job](judge: Callable[[Job], Outcome], job: Job) -> Outcome:
     try:
         return judge(job)
     except MigrateError as error:  # for example, if a lab has crashed; the other rehearsals continue

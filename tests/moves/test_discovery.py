@@ -1,7 +1,5 @@
 """The parts of an app are read from the source. An app that cannot be moved completely is rejected with the reason."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

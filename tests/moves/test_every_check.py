@@ -1,7 +1,5 @@
 """Each check passes on healthy clusters, and fails when the thing that it checks is wrong."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from dataclasses import replace

@@ -63,7 +63,7 @@ def present_tree(repository=REPOSITORY):
     """The tree of the package; "" outside of Git, or while the package has changes that are not committed."""
     try:
         return "" if _git(repository, "status", "--porcelain", PACKAGE) else _git(repository, "rev-parse", f"HEAD:{PACKAGE}")[0][:12]
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
 
 
@@ -73,7 +73,7 @@ def trees_since(commit, repository=REPOSITORY):
         later = _git(repository, "log", "--reverse", "--format=%h", f"{commit}..HEAD", "--", PACKAGE)
         commits = [*_git(repository, "rev-parse", "--short", f"{commit}^{{commit}}"), *later]
         trees = _git(repository, "rev-parse", *(f"{one}:{PACKAGE}" for one in commits))
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         sys.exit(f"Git does not know the commit {commit}, so nothing has run. Name a commit of this branch, such as HEAD.")
     return {tree[:12]: one for one, tree in reversed([*zip(commits, trees, strict=True)])}
 

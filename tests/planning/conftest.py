@@ -1,7 +1,5 @@
 """The homes of the lab, as `migrate init` reads them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """`migrate init` recognizes the products and apps of a cluster, and writes nothing that could be secret."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The command `migrate init`, in the lab and without a cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The description of a home for the lab says what it leaves out, and contains no secret."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from functools import cache

@@ -1,7 +1,5 @@
 """`migrate init` writes a plan that is complete except for what its reader has to decide."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from dataclasses import replace

@@ -31,7 +31,7 @@ def is_part_of(stored, decoded):
     if isinstance(stored, dict):
         return all(key in decoded and is_part_of(value, decoded[key]) for key, value in stored.items())
     if isinstance(stored, list):
-        return len(stored) == len(decoded) and all(map(is_part_of, stored, decoded))
+        return len(stored) == len(decoded) and all(map(is_part_of, stored, decoded, strict=True))
     return stored == decoded
 
 

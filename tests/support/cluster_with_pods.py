@@ -1,7 +1,5 @@
 """A toy cluster for the Pods that copy or export a volume."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """A task that installs Cilium with a simulated `helm`. Each command of `migrate` runs as if it were a new process."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The clock of tests that have no lab."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta

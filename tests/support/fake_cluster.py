@@ -1,7 +1,5 @@
 """The cluster of tests that only read: a change or a wait fails the test. Tests that send changes use `toy_system.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

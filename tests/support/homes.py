@@ -1,7 +1,5 @@
 """The homes of the lab, as `migrate init` reads them, and the plans that it writes for them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import replace

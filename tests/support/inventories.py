@@ -1,7 +1,5 @@
 """Makes the inventory of an app that has one workload and one host."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from portkey_migrate.core.model import AppInventory, Host, Member, Volume

@@ -1,7 +1,5 @@
 """What a test needs to write a journal: a plan, a change and an operator."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.core.model import App, Change, Cluster, Phase, PhaseItem, Plan, Ref, Task

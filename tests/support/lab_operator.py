@@ -1,7 +1,5 @@
 """An operator who runs commands in a lab. Each command is a new process."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

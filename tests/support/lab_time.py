@@ -1,7 +1,5 @@
 """Lets the simulated time pass."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A small stand-in for the servers of ntfy and Alertmanager. `tests/servers/services` uses the real ones."""
 
-from __future__ import annotations
-
 import compileall
 import json
 import threading

@@ -1,7 +1,5 @@
 """Writes journals of whole migrations, with the plan of this repository, the real writer and the rows of the real recipes."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Mapping
 from dataclasses import asdict

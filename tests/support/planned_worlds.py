@@ -1,7 +1,5 @@
 """The lab's world without a server: what the checks of the first phase read from both clusters and from Proxmox."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime

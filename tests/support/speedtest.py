@@ -1,7 +1,5 @@
 """Two in-memory clusters in which speedtest runs and can move. Each check passes until a test changes something."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Runs the engine on the toy system, with a real journal."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A minimal system whose replies can get lost or be delayed. It tests the engine without Kubernetes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, ClassVar

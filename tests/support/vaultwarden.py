@@ -1,7 +1,5 @@
 """Two in-memory clusters and a Ceph, in which vaultwarden runs and can move. Each check passes until a test changes something."""
 
-from __future__ import annotations
-
 import copy
 from dataclasses import dataclass, field
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """API servers on loopback with scripted replies. They record their requests."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re
@@ -205,6 +203,7 @@ def common_name(certificate: Path) -> str:
 class Server:
     """An API server with TLS. By default, it returns the common name of the client certificate."""
 
+    tls: ssl.SSLContext = field(default_factory=lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
     port: int = 0
     status: int = 200
     silent: bool = False  # sends no reply until the test ends
@@ -260,7 +259,7 @@ def server() -> Iterator[Server]:
         def handle_error(self, *_: Any) -> None:
             """Some tests kill the client."""
 
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context = new_server.tls
     context.load_cert_chain(PEM)
     context.load_verify_locations(PEM)
     context.load_verify_locations(RENEWED)

@@ -1,7 +1,5 @@
 """The log says what each thread works on, and leaves out what can hold a secret."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """Network, subprocesses, threads and settings outside the lab."""
 
-from __future__ import annotations
-
 import hashlib
 import http.server
 import os
@@ -132,7 +130,7 @@ def test_command_is_killed_with_its_children_after_the_timeout() -> None:
 def _is_running(stat: Path) -> bool:
     try:
         return stat.read_text().split()[2] not in "ZX"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

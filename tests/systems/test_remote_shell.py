@@ -1,7 +1,5 @@
 """`ssh` joins its arguments to one line for a remote shell. A name from a cluster must not become a command there."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

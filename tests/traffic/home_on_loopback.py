@@ -1,7 +1,5 @@
 """A home on loopback: real HTTP, TLS and TCP servers in place of the ingress controllers of K3s and Talos, and the clusters of `conftest.py`."""
 
-from __future__ import annotations
-
 import json
 import socket
 import socketserver

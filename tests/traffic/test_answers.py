@@ -1,7 +1,5 @@
 """The answers of K3s are recorded, and later answers are compared with them. The requests go to real servers on loopback."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from dataclasses import replace

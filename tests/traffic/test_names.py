@@ -1,7 +1,5 @@
 """`migrate` says which DNS record to change, and lets nothing end that a name still leads to."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

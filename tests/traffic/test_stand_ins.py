@@ -1,7 +1,5 @@
 """What Talos gets of a planned app, and how its relays fit beside policies, budgets and the scheduler."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

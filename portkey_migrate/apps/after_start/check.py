@@ -1,7 +1,5 @@
 """Tells the owner before a move or a drain that a start will need them, and proposes `after-start` to a plan that lacks it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any

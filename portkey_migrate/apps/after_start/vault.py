@@ -1,7 +1,5 @@
 """Recognises a server of Vault or OpenBao that a person unseals (facts/certificates-and-secrets#a-sealed-vault)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Finds the workloads and Pods that `after-start` in the plan names, and builds the commands for them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The cluster IP that a Service has on Talos: that of K3s, if it is free there (facts/kubernetes#fixed-cluster-ips)."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.named_addresses import networks_in

@@ -1,7 +1,5 @@
 """Copies the objects of an app to the target, for a cluster on which no GitOps engine creates them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 

@@ -3,8 +3,6 @@
 A copy is created with them, because a later change can meet that of a load balancer (facts/kubernetes#node-ports-after-a-conflict).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

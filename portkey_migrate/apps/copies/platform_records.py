@@ -1,7 +1,5 @@
 """Which cluster has changed an object of the platform since it was copied. The journal has an HMAC of what its owner has declared on each."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """The repetition of `copy-platform`, which the printed roles do not allow."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model.tasks import COPY_PLATFORM

@@ -1,7 +1,5 @@
 """Which cluster has changed an object since a task has copied it. The journal has an HMAC of the content on each."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Any

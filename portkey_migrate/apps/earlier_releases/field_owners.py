@@ -4,8 +4,6 @@ A deployer gets only what it has applied itself. It would delete any other field
 owner has removed that field from the manifest, or has set it by hand on K3s.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The steps with which releases up to 0.4.0 gave Helm, and no other deployer, the fields of a copy. `ReturnFields` has replaced them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -59,7 +57,7 @@ class GiveToHelm(StepOnTalos):
     def _on_k3s(self, context: Context) -> Mapping[str, Any]:
         try:
             return context.get(self._original).object or {}
-        except (Unreachable, NotServed):  # the app runs on Talos, and does not depend on K3s any more
+        except Unreachable, NotServed:  # the app runs on Talos, and does not depend on K3s any more
             return {}
 
 

@@ -1,7 +1,5 @@
 """Gives a namespace fence the scope that the quotas of today have from the start."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from itertools import count

@@ -3,8 +3,6 @@
 The base class answers for a cluster without one, where people use `kubectl apply` or Helm.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

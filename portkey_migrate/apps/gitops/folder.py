@@ -3,8 +3,6 @@
 No cluster deploys that place, so a commit of the folder changes nothing until `takeover.py` gives Talos a root object that points to it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ A recipe asks a platform for steps, for example to pause GitOps, and so reads th
 cluster, and each transition records them. Only `migrate init` detects them: an Argo CD that does not answer would look like a cluster without GitOps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A cluster does not show whether a plugin or a parent has decrypted a value, so t
 not read: it can have ignored files, and those that git-crypt has decrypted.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict

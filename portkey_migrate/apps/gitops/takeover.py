@@ -3,8 +3,6 @@
 The root object first applies only the folder's marker. It applies the rest when that marker is current, so an outdated folder starts nothing.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

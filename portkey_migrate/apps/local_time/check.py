@@ -1,7 +1,5 @@
 """Finds the CronJobs and Pods of an app that would have another local time on Talos (docs/reference/workloads.md#local-time)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Gives the copies of an app's workloads the time zone of K3s."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Iterator, Mapping
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """The volumes with which a Pod takes the time zone of its node, and the ConfigMap that replaces them. Nothing here reads a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from dataclasses import dataclass

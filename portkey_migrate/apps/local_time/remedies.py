@@ -1,7 +1,5 @@
 """The lines with which an owner keeps the local time of a workload whose copy cannot keep it."""
 
-from __future__ import annotations
-
 import shlex
 
 from portkey_migrate.apps.local_time.copies import comes_from_git

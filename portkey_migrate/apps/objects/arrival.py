@@ -1,7 +1,5 @@
 """Records what a move needs to know so that the app arrives as it ran: the versions of its objects, its tags, and what Helm manages."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The steps with which a rollback gives K3s a Secret or a ConfigMap that has changed on Talos. The journal gets only digests of the values."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from portkey_migrate.apps.copies.copying import copy_of, replacing

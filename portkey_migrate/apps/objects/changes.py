@@ -3,8 +3,6 @@
 Talos would start the app without such a change, so a check reports it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from typing import Any

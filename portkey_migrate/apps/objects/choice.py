@@ -1,7 +1,5 @@
 """Chooses the objects that a move copies, among those that are assigned to the app, and proposes the list `copy-kinds` of a plan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.apps.copies.copying import CopyObject

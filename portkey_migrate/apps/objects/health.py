@@ -1,7 +1,5 @@
 """Compares the conditions of custom resources: what was ready on K3s has to be ready on Talos."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
@@ -80,7 +78,9 @@ def health_of_app(subject: str, inventory: AppInventory, context: Context) -> Ch
     keys = {*recorded, *map(ObjectKey.parse, (*inventory.owned, *inventory.shared))}
     expected = _on_k3s([key for key in keys if group_and_kind(key.kind)[0] in _OF_SECRETS], context)
     has_moved = context.migration.reached(subject, "routed")
-    return _compare(expected | (recorded if has_moved else {}), subject, context, must_exist=not has_moved and not inventory.installed)
+    if has_moved:
+        expected |= recorded
+    return _compare(expected, subject, context, must_exist=not has_moved and not inventory.installed)
 
 
 def health_of_the_platform(context: Context) -> CheckResult:

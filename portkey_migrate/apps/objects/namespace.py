@@ -1,7 +1,5 @@
 """Creates the app's namespace on the target, checks it, and closes it before a rollback deletes it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from itertools import chain

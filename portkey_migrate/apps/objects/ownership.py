@@ -3,8 +3,6 @@
 A deployer removes a field only if it has managed it alone, and most refuse to change a field of another manager (facts/kubernetes#field-managers).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from http import HTTPStatus

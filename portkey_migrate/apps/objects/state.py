@@ -1,7 +1,5 @@
 """Reads what an app consists of on one cluster, in a form that the journal may store. `moves/comparison.py` compares two such states."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus

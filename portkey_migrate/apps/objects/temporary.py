@@ -1,7 +1,5 @@
 """Removes what the moves of apps have left on Talos for a rollback."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

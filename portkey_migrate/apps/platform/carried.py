@@ -1,7 +1,5 @@
 """What the plan carries of K3s' platform, and whether Talos has the settings that an app names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Gives the CoreDNS of Talos the names and rules that K3s has in `coredns-custom`, and those that the owner has added to its Corefile."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import NamedTuple

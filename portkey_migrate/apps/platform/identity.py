@@ -1,7 +1,5 @@
 """Which clusters these are: their distributions, and the checks that they are the pinned ones."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Any

@@ -3,8 +3,6 @@
 Each chart is downloaded and rendered while K3s still runs: a repository that is gone, or a wrong value, would otherwise show in the downtime.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar, Protocol, TypedDict, cast
 

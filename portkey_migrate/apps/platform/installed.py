@@ -1,7 +1,5 @@
 """What the commands of the plan have installed on Talos, and how much of that may be written into Git."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import reduce
 from pathlib import Path, PurePosixPath

@@ -1,7 +1,5 @@
 """The Helm command that does what a HelmChart of K3s did. A move records it, because the HelmChart ends with K3s, and its file is on a server."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 

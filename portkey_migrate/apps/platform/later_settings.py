@@ -1,7 +1,5 @@
 """Finds the keys and settings that K3s has got since the tasks have copied them. A finished task runs again for those."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of

@@ -1,7 +1,5 @@
 """Copies Secrets and settings of the platform to the target, before the components that would otherwise generate new ones."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The values of a chart that serve only the migration. Git never gets them, and the task `remove-zero-replicas` takes the replicas out of Helm."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace

@@ -4,8 +4,6 @@ Such a volume does not choose a node, as a local one does, but each change of it
 has its volumes, receivers prefer that of the placeholder, and so does the app (`local_starts.py`). None of them requires a node, which could be full.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 

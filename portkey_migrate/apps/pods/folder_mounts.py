@@ -1,7 +1,5 @@
 """How a workload on Talos mounts the claims that replace the folders of a K3s node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -1,10 +1,8 @@
 """Pods that `migrate` runs for a short time in the namespace of an app, for example to copy a volume. They pass its fence."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from itertools import count
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.core.cluster.context import Context, is_finished
@@ -25,7 +23,6 @@ if TYPE_CHECKING:
 COPY_PORT = 8474  # on which the receiver of a copy listens
 EXPORT_LABEL = "portkey-migrate.io/export"  # of the Pods of restic
 
-T = TypeVar("T")
 
 PATIENCE = 60.0  # seconds in which a Pod has to begin
 PAUSE = 0.5  # seconds between two looks
@@ -59,7 +56,7 @@ class HelperPods:
         answer = self.kube(pod.system).for_display(namespace=pod.namespace, lines=text.splitlines())
         return " ".join(answer["lines"]) or f"its message is not shown: {answer['problem']}"
 
-    def wait_for(self, look: Callable[[], T], problem: str, pod: Ref | None = None) -> T:
+    def wait_for[T](self, look: Callable[[], T], problem: str, pod: Ref | None = None) -> T:
         """Repeats `look` until it returns something. `pod`: the one that has to start for that."""
         began = self.clock.monotonic()
         while not (found := look()):

@@ -1,7 +1,5 @@
 """The wait for a Pod of `migrate` that is still `Pending`. It may never be scheduled, mounted or pulled, so the wait says why, and has an end."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import NamedTuple
 

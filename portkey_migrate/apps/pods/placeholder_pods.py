@@ -3,8 +3,6 @@
 Its spec is recorded in the journal, so it has none of the app's variables, arguments and annotations.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from copy import deepcopy

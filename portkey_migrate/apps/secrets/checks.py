@@ -1,7 +1,5 @@
 """Checks the Secrets of an app. They are compared by HMAC, so the checks see no values."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal

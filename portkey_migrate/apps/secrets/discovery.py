@@ -1,7 +1,5 @@
 """The Secrets that a move copies with steps of their own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from portkey_migrate.apps.workloads.members import Workload

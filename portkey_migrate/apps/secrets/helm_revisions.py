@@ -1,7 +1,5 @@
 """Finds the revisions that `helm upgrade` has written on Talos in an earlier soak. A rollback deletes only those that it has copied."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """What makes a Secret of Talos equal to that of K3s, so that its controller does not change it back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.apps.copies.platform_records import drift_of_copy, read_records

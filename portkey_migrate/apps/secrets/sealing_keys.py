@@ -3,8 +3,6 @@
 See facts/certificates-and-secrets#secrets-in-git.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.patch_commands import kubectl_lines

@@ -1,7 +1,5 @@
 """The steps that give Talos a Secret of K3s. Only `send` sees its values; everything else uses HMACs of them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Checks, while the app still runs on K3s, that its Pods and those of `migrate` will be created and find a node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

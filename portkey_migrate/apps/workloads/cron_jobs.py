@@ -1,7 +1,5 @@
 """Tells a CronJob which runs the other cluster has made. It would catch up on the last of them (facts/kubernetes#suspended-cronjobs)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """The paths of its node that an app mounts. A dry run accepts a Pod whose path is missing, so they have a check of their own."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from posixpath import normpath

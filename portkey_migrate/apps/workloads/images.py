@@ -3,8 +3,6 @@
 Where Git names an image by a tag, a workload that Argo CD creates has the digest that ran on K3s until Argo CD takes over.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Any, ClassVar

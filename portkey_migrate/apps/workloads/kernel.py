@@ -3,8 +3,6 @@
 No dry run shows it. Neither does a placeholder, whose container is meant to fail at its start.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from typing import NamedTuple

@@ -4,8 +4,6 @@ For this one start, a workload names the images that its nodes have. Then it get
 Only the digest of a newer build can stay (`newer_builds.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any

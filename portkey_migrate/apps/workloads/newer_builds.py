@@ -11,8 +11,6 @@ one under the tag (facts/kubernetes#image-pulls). Either of two measures keeps a
 If both are left out, the operator has to set the digest, and is asked before the app stops.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator, Sequence

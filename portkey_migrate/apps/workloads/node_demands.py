@@ -1,7 +1,5 @@
 """What a Pod demands of its node, which of these demands Talos does not meet, and the remedy for each."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Lets the scheduler and the kubelets answer for each Pod of an app before its downtime, which also makes the nodes pull its images."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import ClassVar
 

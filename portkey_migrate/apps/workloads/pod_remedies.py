@@ -1,7 +1,5 @@
 """The remedy for a Pod that the API server, the scheduler or a kubelet refuses. They name the unmet demand only in their messages."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The restart of a component on Talos that reads something only when it starts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

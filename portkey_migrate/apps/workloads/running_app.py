@@ -1,7 +1,5 @@
 """Checks of the running app: whether it matches the plan and its method, whether it serves, and whether K3s can do without it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The steps on workloads: they start and stop them, and wait for their Pods."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime

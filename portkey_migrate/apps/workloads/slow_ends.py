@@ -1,7 +1,5 @@
 """How long the Pods of an app take to end (facts/kubernetes#pods-that-end-slowly)."""
 
-from __future__ import annotations
-
 import re
 import signal
 from collections.abc import Iterator, Mapping, Sequence

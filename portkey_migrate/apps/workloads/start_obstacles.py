@@ -1,7 +1,5 @@
 """Finds what would work against the stop or the start of an app, while it still serves: scalers, Jobs, and calls of its own public names."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import pairwise

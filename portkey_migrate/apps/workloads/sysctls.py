@@ -1,7 +1,5 @@
 """Whether the kubelets of Talos allow the sysctls of an app, and the patch with which they do (facts/talos#unsafe-sysctls)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 

@@ -1,7 +1,5 @@
 """Names the logins that end with a move, because each cluster accepts only its own tokens (facts/kubernetes#token-reviews)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The values that stop the Pods of an operator which `migrate` does not know. The API server tries each in a dry run, also a guess."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Keeps the Pods that open a USB device on the node of Talos that gets it. The scheduler does not know such a device."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.workloads.node_demands import demands_of
 from portkey_migrate.apps.workloads.scaling import TargetWorkloadStep
 from portkey_migrate.core.cluster.context import Context

@@ -1,7 +1,5 @@
 """Output whose reader has ended, such as `head`, `tee` after Ctrl-C, or a closed terminal. A move must not stop in its downtime because of that."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -3,8 +3,6 @@
 Completion prints no error, because the command reports it when it runs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any
@@ -38,7 +36,7 @@ def _known_subjects(context: click.Context) -> list[str]:
     home = _text(context, "home") or _text(context.find_root(), "home")
     try:
         planned = plan_names.read_subject_names(paths.home(home))
-    except (MigrateError, OSError):
+    except MigrateError, OSError:
         planned = []
     known = {*planned, *known_names(home, _text(context, "state"))}
     return sorted(filter(_SAFE_IN_A_SHELL.fullmatch, known))

@@ -1,7 +1,5 @@
 """Turns every exception of a command into one error message and an exit status. No traceback is printed."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Sequence

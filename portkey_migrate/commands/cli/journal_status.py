@@ -1,7 +1,5 @@
 """`status`, from the journal. It asks no cluster, loads no plan and takes no lock."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 from pathlib import Path
@@ -34,7 +32,7 @@ def down_apps(home: str | None, state: str | None, *, utc: bool = False) -> dict
     """A sentence for each app that is down now. It is added to another result, so errors of the journal are left out."""
     try:
         return read(home, state, utc=utc).down()
-    except (MigrateError, OSError):
+    except MigrateError, OSError:
         return {}
 
 
@@ -58,7 +56,7 @@ def _time_after_lab_wait(state_folder: Path) -> datetime | None:
     """From the record of `rehearsal/lab_sockets.py`, which `status` has no time to import."""
     try:
         return datetime.fromtimestamp(json.loads(state_files.read(state_folder / "lab.json"))["now"], UTC)
-    except (OSError, ValueError, LookupError, TypeError, OverflowError):
+    except OSError, ValueError, LookupError, TypeError, OverflowError:
         return None
 
 

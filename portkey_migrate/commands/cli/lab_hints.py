@@ -1,7 +1,5 @@
 """Next commands for a lab of `migrate lab up`. Its clock stands still between two commands, so a soak or a closed window needs `migrate lab wait`."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The last lines on a terminal, which show what is running now."""
 
-from __future__ import annotations
-
 import io
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The command line: one file for each verb in `verbs/`. It parses arguments, asks the operator and prints results."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 import sys

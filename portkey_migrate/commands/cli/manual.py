@@ -1,7 +1,5 @@
 """Finds the pages of the manual that a screen names. A wheel has them, so that they can be read without a checkout."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

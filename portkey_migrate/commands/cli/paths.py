@@ -1,7 +1,5 @@
 """Finds the folder with phases/, and the state beside it. An option overrides the environment."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

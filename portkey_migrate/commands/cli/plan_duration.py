@@ -3,8 +3,6 @@
 The sum is kept under the hash of the plan, so an edited plan has none. It is not in `state/`, which `lint` and `plan` do not create.
 """
 
-from __future__ import annotations
-
 import hashlib
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -37,5 +35,5 @@ def load(folder: Path) -> int | None:
                 data = file.read(_LARGEST_FILE)
             digest.update(f"{path.name}\0{len(data)}\0".encode() + data)
         return round(float(state_files.read(trust.own_folder() / _FOLDER / digest.hexdigest())))
-    except (MigrateError, OSError, ValueError, OverflowError):
+    except MigrateError, OSError, ValueError, OverflowError:
         return None

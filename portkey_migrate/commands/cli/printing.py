@@ -1,7 +1,5 @@
 """The only module of the command line that prints text from outside. It escapes the text, or gets lines that are already escaped."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 Log messages are escaped, because they may quote a server or a login plugin.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 import threading

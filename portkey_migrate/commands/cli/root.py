@@ -1,7 +1,5 @@
 """The command line grammar. A verb is imported only when it is typed."""
 
-from __future__ import annotations
-
 import importlib
 import sys
 from collections.abc import Sequence

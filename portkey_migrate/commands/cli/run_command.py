@@ -1,7 +1,5 @@
 """Shared by the verbs that change something: open a session, run the command, print the result."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

@@ -4,8 +4,6 @@ The first Ctrl-C finishes the current step and stops, and the second one stops i
 is down: then it goes on until users are served, on either side.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading
@@ -121,7 +119,7 @@ class LostTerminal:
         try:
             state_files.make_folder(self._log.parent)
             log = state_files.opened(self._log, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-        except (OSError, MigrateError):
+        except OSError, MigrateError:
             log = os.open(os.devnull, os.O_WRONLY)
         os.dup2(log, 1)
         _replace(2, log)

@@ -1,7 +1,5 @@
 """Parses a subject, `app NAME` or `app/NAME`, and suggests the nearest known name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The checks of tasks, for the diagrams. They are not on an arrow but in a recipe, because each task has other ones."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from portkey_migrate.core.model import Entry, Task

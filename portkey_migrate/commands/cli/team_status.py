@@ -1,7 +1,5 @@
 """Collects the page of `report` and `serve` from the journal and the plan. It contacts no cluster and takes no lock."""
 
-from __future__ import annotations
-
 from datetime import UTC, tzinfo
 from pathlib import Path
 from zoneinfo import ZoneInfo
@@ -55,5 +53,5 @@ def _zone(name: str) -> tzinfo | None:
     """The time zone of the plan, because its users read the page. None: that of this machine."""
     try:
         return ZoneInfo(name)
-    except (ValueError, OSError, KeyError):  # a journal from elsewhere can contain any name
+    except ValueError, OSError, KeyError:  # a journal from elsewhere can contain any name
         return None

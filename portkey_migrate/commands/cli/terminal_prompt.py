@@ -1,7 +1,5 @@
 """Asks a question on the terminal, and reads its answer."""
 
-from __future__ import annotations
-
 import select
 import sys
 import termios

@@ -7,8 +7,6 @@ end. That run starts from a checkpoint before the subject's move, or before its 
 After a kill in a relocation, the operator also turns round: `rollback` follows a killed `advance`, and `advance` a killed `rollback`.
 """
 
-from __future__ import annotations
-
 import random
 import shutil
 import time

@@ -4,8 +4,6 @@ To save time, the run of an app starts from a copy of the gate before the call. 
 and is compared with the undisturbed run there.
 """
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass, replace
 from pathlib import Path

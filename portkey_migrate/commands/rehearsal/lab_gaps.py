@@ -4,8 +4,6 @@ The lab has a simplified copy of that home, from the last `migrate init`. So nei
 refuses it there, proves anything about the home. `migrate preflight` runs the same checks on the real cluster.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

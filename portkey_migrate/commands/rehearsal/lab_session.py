@@ -1,7 +1,5 @@
 """`migrate lab`: starts a lab in the background, sends it control requests, and stops it."""
 
-from __future__ import annotations
-
 import json
 import os
 import select

@@ -4,8 +4,6 @@ The record is next to the lab's journal, so it may come from a cloned repository
 removal also checks the folder itself, deletes only files with the names that a lab uses, and removes the folder only if it is empty then.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -50,7 +48,7 @@ def recorded_socket(state: Path) -> str:
     """The socket of the lab that uses this journal; "" if no lab was started, or it was stopped."""
     try:
         path = json.loads(state_files.read(state / _RECORD))["socket"]
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return ""
     return path if isinstance(path, str) and Path(path).is_absolute() else ""
 
@@ -72,7 +70,7 @@ def is_running(path: str) -> bool:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         try:
             connection.connect(control_of(path))
-        except (OSError, ValueError):  # ValueError: not a possible path
+        except OSError, ValueError:  # ValueError: not a possible path
             return False
         return True
 

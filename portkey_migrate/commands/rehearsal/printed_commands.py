@@ -1,7 +1,5 @@
 """The judge's rule against dead ends: an operator who only mends the named cause and types the printed commands gets on, or back to K3s."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 The parent has one thread, no open journal and no connection, so a fork copies nothing that is in use.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import importlib
@@ -78,7 +76,8 @@ def import_modules() -> None:
     from portkey_migrate.journal.queries import compile_queries
 
     inventories = [kind.inventory for kind in kinds.KINDS.values() if kind.inventory]
-    for class_ in (*registry.STEPS.values(), *get_args(items.Item), *inventories):
+    stored: list[type] = [*registry.STEPS.values(), *get_args(items.Item), *inventories]
+    for class_ in stored:
         stored_values.decoder(class_)
     compile_queries()
 

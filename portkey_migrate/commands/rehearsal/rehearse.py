@@ -1,7 +1,5 @@
 """`migrate rehearse`: one rehearsal, or one for each crash point or call."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Repeats `migrate advance` as an operator does, until phases are closed. Waits for soaks and windows."""
 
-from __future__ import annotations
-
 import itertools
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Protocol

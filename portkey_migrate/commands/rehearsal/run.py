@@ -1,7 +1,5 @@
 """`migrate rehearse`: runs the real commands on the real plan in the lab, and judges the result by what users saw."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

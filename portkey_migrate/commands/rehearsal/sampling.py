@@ -1,13 +1,8 @@
 """`SAMPLE=TEXT make test-lab SUITE=crash` runs a part of a long suite. The text is the seed of the choice; without it the whole suite runs."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -21,7 +16,7 @@ class Sample:
     def is_complete(self) -> bool:
         return not self.seed
 
-    def choose(self, items: Sequence[T], count: int, name: str, *, kind: Callable[[T], Hashable] = lambda _: None) -> list[T]:
+    def choose[T](self, items: Sequence[T], count: int, name: str, *, kind: Callable[[T], Hashable] = lambda _: None) -> list[T]:
         """`count` items in their order, spread evenly over their kinds. `name` makes the choices for several lists independent."""
         if self.is_complete:
             return list(items)

@@ -1,7 +1,5 @@
 """What a rehearsal runs: its home, its plan and its subjects."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Collection, Iterator, Mapping

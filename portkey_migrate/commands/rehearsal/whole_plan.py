@@ -1,7 +1,5 @@
 """`migrate rehearse all`: runs the whole plan in the lab as an operator does: `migrate advance` until all phases are closed, then `finish`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path

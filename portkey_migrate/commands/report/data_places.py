@@ -1,7 +1,5 @@
 """Where the local data of each app will be at the end of a plan. It follows from the plan alone, so no cluster is asked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """`migrate doctor`: what works on the operator's machine, the command that corrects what does not, and what `--repair` would change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ The first sentences about a failed move say where the app runs, whether it answe
 move, which are part of the error, and claim only what a recorded check has confirmed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Any, NamedTuple

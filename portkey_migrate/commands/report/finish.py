@@ -1,7 +1,5 @@
 """`migrate finish`: what it removes, what stays and which rollbacks end. Afterwards the same page is the closing report."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any, NamedTuple

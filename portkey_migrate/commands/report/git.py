@@ -1,7 +1,5 @@
 """`migrate git`: the files that it has written, and what they leave out."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """`migrate graph`: state diagrams in Mermaid syntax."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """`migrate init`: what was found on K3s, and what `--replan` has changed in the plan."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
@@ -63,7 +61,7 @@ class InitPage(NamedTuple):
         end = self._written() if result.changes is None else self._changes()
 
         def draw(details: Sequence[Detail]) -> list[Block]:
-            found = [*chain.from_iterable(map(_Topic.blocks, topics, details)), *rest_line(details, "migrate init -o wide")]
+            found = [*chain.from_iterable(map(_Topic.blocks, topics, details, strict=True)), *rest_line(details, "migrate init -o wide")]
             gap = [Line()] if found and found[-1] != Line() else []
             return [Line(f"{result.read}."), Line(), *found, *gap, *end]
 

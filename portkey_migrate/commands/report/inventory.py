@@ -1,7 +1,5 @@
 """`migrate inventory`: where each object of K3s belongs, and what is blocked."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple

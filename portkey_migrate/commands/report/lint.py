@@ -1,7 +1,5 @@
 """`migrate lint`: faults and warnings of the plan, each with file, line and column."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 

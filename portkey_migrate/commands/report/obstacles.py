@@ -1,7 +1,5 @@
 """Draws an obstacle of the order in at most ten lines of 80 columns. Prose is shortened for that, and a line to paste never is."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import chain
 

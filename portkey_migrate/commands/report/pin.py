@@ -1,7 +1,5 @@
 """`migrate pin`: the two clusters of this migration, as recorded in the journal."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import tzinfo
 from typing import Any, NamedTuple

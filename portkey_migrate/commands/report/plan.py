@@ -1,7 +1,5 @@
 """`migrate plan`: the phases in order, or the steps of one subject."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime

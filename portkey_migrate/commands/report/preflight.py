@@ -3,8 +3,6 @@
 Failed checks are grouped by cause, because one fix often repairs many of them.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain

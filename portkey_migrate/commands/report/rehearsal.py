@@ -1,7 +1,5 @@
 """The screens of the lab. That of `migrate rehearse` shows the verdict first, then what users saw."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

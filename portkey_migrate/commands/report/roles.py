@@ -1,7 +1,5 @@
 """`migrate roles`: the permissions that the plan needs in both clusters, in Proxmox and in Ceph."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """`migrate rollback`: the runbooks in `state/undo/`, which also work without `migrate`, and what a dry run has found."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """`migrate talos`: the files that it has written."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """`migrate trust`: the contents of a journal from elsewhere, and what commands would do with it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from datetime import tzinfo

@@ -5,8 +5,6 @@ Downloaded charts are kept in `state/charts/`. A command that installs one of th
 The values of K3s and decrypted files reach Helm through its standard input, and are hidden in its output.
 """
 
-from __future__ import annotations
-
 import base64
 import io
 import os

@@ -1,7 +1,5 @@
 """Connects to the real systems, or to the lab. `session.py` calls it for each command, and only this module chooses between the two."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Examines the operator's machine and its access to the systems of a migration. Changes nothing, and needs neither a journal nor the new cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import platform
@@ -335,7 +333,7 @@ def same_clock(now: datetime, date: str) -> CheckResult:
     """`date`: the header of a reply that has just arrived."""
     try:
         ahead = (now - parsedate_to_datetime(date)).total_seconds()
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return unknown("the server did not report its time", Fix(to_copy="date -u"))
     if abs(ahead) > _CLOCK_LIMIT:
         set_the_time = "sudo systemsetup -setusingnetworktime on" if platform.system() == "Darwin" else "sudo timedatectl set-ntp true"

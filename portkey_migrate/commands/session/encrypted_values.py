@@ -1,7 +1,5 @@
 """Decrypts the files of values that are encrypted with SOPS, with the operator's own `sops`. The result stays in memory."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from functools import reduce

@@ -1,7 +1,5 @@
 """What the journal says about the end of a migration, and so whether a command may do without K3s."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NoReturn
 

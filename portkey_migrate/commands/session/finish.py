@@ -1,7 +1,5 @@
 """`migrate finish`: lists what the migration has left, removes what is temporary, and writes the closing report."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The first line of each has a checksum of its path and of what was written. So an edit shows on any computer, and without the journal.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from pathlib import Path

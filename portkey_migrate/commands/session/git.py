@@ -1,7 +1,5 @@
 """`migrate git`: writes Talos' folder beside the plan, from where the operator copies it into the repository."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from portkey_migrate.apps.gitops.engine import folder_request

@@ -1,7 +1,5 @@
 """`migrate guard`: looks at the apps that were moved, and at what is due. It changes no cluster and takes no lock."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """`migrate init`: reads the clusters and writes a plan, or shows what has changed since."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -270,7 +268,7 @@ def _texts(repo: str, folder: str) -> dict[str, str | None]:
     for file in sorted(file for file in top.rglob("*") if file.is_symlink() or file.is_file()):
         try:
             texts[str(file.relative_to(top))] = file.read_text(encoding="utf-8")
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             texts[str(file.relative_to(top))] = None
     return texts
 
@@ -387,7 +385,7 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     wants_evening = home.all_at_once and ALL_AT_ONCE not in migration
     home = replace(home, all_at_once=ALL_AT_ONCE in migration)
     now, seen, (in_plan, gone) = summary(home), load_seen(state), _planned_apps(home, folder)
-    before = {name: {} for name in gone} | {name: one for name, one in now["apps"].items() if name in in_plan}
+    before: dict[str, Any] = {name: {} for name in gone} | {name: one for name, one in now["apps"].items() if name in in_plan}
     machines = now["machines"]
     if seen is not None:
         before |= {name: one for name, one in seen["apps"].items() if name in before}

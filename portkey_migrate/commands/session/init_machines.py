@@ -1,7 +1,5 @@
 """How `migrate init` reaches Proxmox and the machines of K3s, before there is a plan that names them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, TypedDict, cast

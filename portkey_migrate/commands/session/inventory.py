@@ -1,7 +1,5 @@
 """What `migrate inventory` says about K3s: its apps, objects, volumes and hosts. It has names only, and no content of any object."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

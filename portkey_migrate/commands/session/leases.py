@@ -5,8 +5,6 @@ relies on its last renewal until a deadline, so the check before a change sends 
 version on each write does that.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -302,7 +300,7 @@ class Leases:
             cluster.written, cluster.renewed, cluster.silence = cluster.api.write(self._own(version)), began, ""
         except SendRefused:
             cluster.is_forbidden = True
-        except (Conflict, NoReply):
+        except Conflict, NoReply:
             return False
         return True
 

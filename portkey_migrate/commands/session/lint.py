@@ -1,7 +1,5 @@
 """What `migrate lint` finds in a plan that can be loaded. It connects to no cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 

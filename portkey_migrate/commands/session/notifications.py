@@ -4,8 +4,6 @@ It only hands messages to another process (`systems/messenger.py`), so it never 
 screen and in the log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from datetime import datetime

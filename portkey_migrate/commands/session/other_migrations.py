@@ -3,8 +3,6 @@
 The Lease tells it. Earlier releases wrote none, so their migrations are recognized by the temporary objects of their moves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ With that copy, a rollback also works while `phases/` has a fault. It is used on
 trustworthy as the journal.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path

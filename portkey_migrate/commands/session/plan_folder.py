@@ -1,7 +1,5 @@
 """Reads and writes the files of a plan for `migrate init`. `phases/` is complete at each moment at which it exists."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Iterable, Iterator, Mapping
@@ -82,7 +80,7 @@ def load_proposal(state: Path) -> Proposal:
         paths = (path for path in content["files"] if path.startswith(("phases/", "talos/", "git/")) and ".." not in Path(path).parts)
         choices = Choices(*([*map(str, content["choices"].get(name, ()))] for name in Choices._fields))
         return Proposal({path: str(content["files"][path]) for path in paths}, choices)
-    except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
+    except FileNotFoundError, ValueError, KeyError, TypeError, AttributeError:
         return Proposal()
 
 

@@ -1,7 +1,5 @@
 """`migrate preflight`: the checks of one subject, or those of the whole plan with `lint` and `doctor`, so that each cause is named once."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Answers the questions of the engine from the command line, the terminal, or the lab's policy."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 It records nothing, because it also runs after `migrate finish`. Each object gets one patch, which changes no value and can be repeated.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping

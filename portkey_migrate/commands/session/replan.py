@@ -1,7 +1,5 @@
 """`migrate init --replan`: reads the clusters again, and changes the plan where the owner has not decided otherwise and nothing has begun."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace

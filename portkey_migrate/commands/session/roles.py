@@ -1,7 +1,5 @@
 """The calls that a plan may send, derived without asking a system. `migrate roles` and `migrate doctor` need the permissions for them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -5,8 +5,6 @@
     plan, journal -> connections -> Leases -> copies of the journal -> clusters -> subjects -> write-ahead -> transitions
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """`migrate talos`, and the end of `migrate finish`: writes the files with which the owner runs the machines without `migrate`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """`migrate try`: refuses an app that is not ready for it, and words the result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """What the commands that change no cluster can ask: the rules, the checks and the steps of a next move."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ Jinja escapes HTML in every value. Values may come from a cluster, so control ch
 terminal (docs/decisions/0036-text-from-outside.md). The Content-Security-Policy allows only the style and the script of this page, by their hashes.
 """
 
-from __future__ import annotations
-
 import hashlib
 from base64 import b64encode
 from functools import cache

@@ -1,7 +1,5 @@
 """The link of `migrate serve --lan` as a QR code for a terminal."""
 
-from __future__ import annotations
-
 import segno
 
 _QUIET_ZONE = 4  # squares around the code, which cameras need

@@ -4,8 +4,6 @@ It reads the journal without the lock, once for all clients, and each read ends 
 cannot delay the command that moves apps.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import json

@@ -4,14 +4,12 @@ A `Context` never sends and never waits. It caches one LIST for each kind until 
 remembers the version of each list, so that a watch starts there and misses no change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, WORKLOADS, by_owner, is_owned, is_pod_of, own_pods, pod_labels
@@ -24,7 +22,6 @@ from portkey_migrate.core.ports import Clock, CommandResult, HttpReply, PortRepl
 
 #: A value of a `not-yet` result: the check is repeated after this many seconds, even if the watched objects do not change.
 RETRY_AFTER = "look-again"
-Result = TypeVar("Result")
 _THREADS = 32
 
 
@@ -132,7 +129,7 @@ class Context:
         self._remembered.clear()
         return self
 
-    def remembered(self, name: str, compute: Callable[[], Result]) -> Result:
+    def remembered[Result](self, name: str, compute: Callable[[], Result]) -> Result:
         """Something that is computed from many reads. Like a list, it is kept until `refresh`."""
         if name not in self._remembered:
             self._remembered[name] = compute()
@@ -190,7 +187,7 @@ class Context:
     def resolve(self, name: str) -> Sequence[str]:
         return self.ports.transport.resolve(name) if self.ports is not None else ()
 
-    def in_parallel(self, jobs: Sequence[Callable[[], Result]]) -> Sequence[Result]:
+    def in_parallel[Result](self, jobs: Sequence[Callable[[], Result]]) -> Sequence[Result]:
         """The results of reads, in the order of the jobs. Raises the error of the first job that has one."""
         if self.ports is None or len(jobs) <= 1:
             return [job() for job in jobs]

@@ -1,7 +1,5 @@
 """Which Pods a drain has to move, and which of them a disruption budget keeps in place (facts/kubernetes#drains-and-disruption-budgets)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any

@@ -3,8 +3,6 @@
 A Service without its class would get an address from a pool, so an unknown class counts as private.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

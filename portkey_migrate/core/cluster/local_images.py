@@ -3,8 +3,6 @@
 An annotation of the template has each replaced value. So the owner's template can be restored without the journal, and a Pod shows why it differs.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """Computes the field managers that an object gets when `migrate` gives its fields back (facts/kubernetes#field-managers). It reads no cluster."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the Services and the IP addresses that the text of a setting names."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Names in the clusters: of the objects and annotations that `migrate` creates, and of products."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping

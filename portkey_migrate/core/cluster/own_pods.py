@@ -4,8 +4,6 @@ A Pod that does work has requests, so that it is not the first one to be evicted
 would slow a copy down (facts/kubernetes#quotas-for-cpu-and-memory).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ A program is a container with all that it is told: its command line, its variabl
 ConfigMap or in a Secret. Its texts can hold passwords, so a rule prints only what it has recognised.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass

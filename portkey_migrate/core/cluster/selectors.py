@@ -3,8 +3,6 @@
 The sources are `LabelSelectorAsSelector` in k8s.io/apimachinery, and the package `nodeaffinity` in k8s.io/component-helpers.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any

@@ -4,8 +4,6 @@ Each kind is listed once, and single objects are taken from the lists. A transit
 since its last step. See docs/decisions/0071.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial

@@ -4,8 +4,6 @@ Some workloads are run by an operator, which would restart them if only their Po
 (facts/platform-components#operators-revert-changes).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

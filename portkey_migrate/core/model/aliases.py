@@ -3,8 +3,6 @@
 This module imports nothing of the package, so that every other one can use it.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 # ---- the plan, and the journal ----

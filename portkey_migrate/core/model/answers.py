@@ -1,7 +1,5 @@
 """How an app answers its users. The check `hosts-answer-before-the-move` stores these fields in the journal, so none is ever renamed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields
 from datetime import datetime
 from http import HTTPStatus

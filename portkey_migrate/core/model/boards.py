@@ -1,7 +1,5 @@
 """The single-board computers for which Talos has an overlay (facts/talos#boards)."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Objects of external systems, and changes of their fields."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -109,7 +107,7 @@ def contains(found: Any, wanted: Any) -> bool:
     if isinstance(wanted, Mapping):
         return all(contains(value_at(found, path), value) for path, value in wanted.items())
     if isinstance(wanted, list):
-        return isinstance(found, list) and len(found) == len(wanted) and all(map(contains, found, wanted))
+        return isinstance(found, list) and len(found) == len(wanted) and all(map(contains, found, wanted, strict=True))
     return bool(found == wanted)
 
 

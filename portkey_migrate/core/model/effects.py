@@ -28,8 +28,6 @@ a request without a reply may have been successful. A check that confirms an eff
 | `interrupted` | none: a command has found the app down, so this downtime says nothing about the next one |
 """
 
-from __future__ import annotations
-
 from portkey_migrate.core.model.relays import OTHER_SIDE
 
 POSTPONED = "postponed:target"

@@ -1,7 +1,5 @@
 """The estimate of an app's downtime, as a check records it and as the journal reads it back."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple

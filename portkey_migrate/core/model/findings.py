@@ -3,8 +3,6 @@
 A released row keeps its name, its edition and the form of its object, because plans rely on them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The disks, the network and the time servers of a machine, as its old system reported them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

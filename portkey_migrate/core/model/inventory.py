@@ -1,7 +1,5 @@
 """What an app or a machine consists of, as it was read before its move."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """What the results of copies say about kept files that lie in the volumes of apps. It must be fast to import, because `migrate status` uses it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 

@@ -3,8 +3,6 @@
 Journals hold these names, so no entry of this module may change, and no custom resource may be added.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

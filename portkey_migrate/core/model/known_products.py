@@ -3,8 +3,6 @@
 A product is copied as it runs, unless its row has `by_chart` or `stays_on_k3s`. The repositories are those that each project documents.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Relays and stand-ins, as inventories and checks hold them (docs/reference/traffic.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The data types of a relocation: the task that takes the local volumes of an app to another machine of the same cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any

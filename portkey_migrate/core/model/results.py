@@ -1,7 +1,5 @@
 """The result of one run of a check, or of the verification of a step."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain

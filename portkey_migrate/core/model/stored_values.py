@@ -4,16 +4,13 @@ The annotations decide which lists become tuples and which objects become datacl
 annotation cannot promise what a cluster returned, and a rollback must not be refused because a port has a name instead of a number.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from pydantic import TypeAdapter, ValidationError
 from pydantic_core import SchemaValidator
 
-T = TypeVar("T")
 _SCALARS = ("str", "int", "float", "bool")
 
 
@@ -21,7 +18,7 @@ class OtherFieldsError(ValueError):
     """A stored object has an unknown field or choice, or lacks a field. The message names the fields and contains no values."""
 
 
-def decode(class_: type[T], stored: Mapping[str, Any]) -> T:
+def decode[T](class_: type[T], stored: Mapping[str, Any]) -> T:
     """The dataclass of which `dataclasses.asdict` and JSON have made `stored`. Raises `OtherFieldsError`."""
     try:
         return cast("T", decoder(cast("type", class_)).validate_python(dict(stored), extra="forbid"))

@@ -1,7 +1,5 @@
 """Mistakes in the plan's settings for Talos that `talosctl validate` accepts, and that would show only after K3s has left a machine."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from ipaddress import ip_address, ip_interface, ip_network

@@ -1,7 +1,5 @@
 """The data types of tasks: commands that the plan defines, and copied objects."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

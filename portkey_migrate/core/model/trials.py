@@ -1,7 +1,5 @@
 """What the journal has of trials: a task for each app, and the result of one of its steps."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The versions that `migrate init` proposes, and those that have run in `make e2e`. `known_products.py` has those of charts."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

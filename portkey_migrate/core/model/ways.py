@@ -1,7 +1,5 @@
 """The ways in which the data of a volume reaches Talos. Journals and `migrate inventory` hold these words."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

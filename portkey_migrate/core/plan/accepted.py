@@ -1,7 +1,5 @@
 """Collects all that a plan accepts as lines of `accept-losses`. The older keys are read only here, and keep their meaning."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

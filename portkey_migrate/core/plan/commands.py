@@ -1,7 +1,5 @@
 """The commands of a task: lists of words, in which placeholders such as `{target}` are replaced when they run."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

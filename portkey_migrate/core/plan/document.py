@@ -4,8 +4,6 @@ PyYAML only parses the file. We convert the nodes to data ourselves, because PyY
 1350 and `on` as true, and accepts duplicate keys.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -136,7 +134,7 @@ class Document:
         if type(node) is yaml.ScalarNode:
             try:
                 return _SCALARS[node.tag](node.value)
-            except (KeyError, ValueError):
+            except KeyError, ValueError:
                 return self._add_fault(node, loc, "unsupported type; use text, a number, true or false")
         if id(node) in self._converted:
             return self._converted[id(node)]  # an alias

@@ -1,7 +1,5 @@
 """Stand-ins for the values that are not decided yet, so that a command which only describes K3s can load the plan."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.core.plan.document import Undecided

@@ -1,7 +1,5 @@
 """Notices that a node was edited while a command runs. A conversion waits for its operator, who can change the plan before the answer."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from portkey_migrate.core.model import Node, Plan

@@ -1,7 +1,5 @@
 """Faults of a plan: what is wrong, where, and what was probably meant."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from difflib import get_close_matches

@@ -1,7 +1,5 @@
 """Finds the files of a plan."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

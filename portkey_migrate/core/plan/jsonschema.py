@@ -3,8 +3,6 @@
 `make docs` writes it to docs/plan.schema.json.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from typing import Any

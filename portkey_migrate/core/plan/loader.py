@@ -1,7 +1,5 @@
 """Loads the files of `phases/` as one immutable `Plan`, or reports all faults in them."""
 
-from __future__ import annotations
-
 import gc
 import hashlib
 from collections.abc import Collection, Mapping, Sequence

@@ -3,8 +3,6 @@
 The names of subjects are read from the raw data. So invalid entries are included, and shell completion needs no validation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path

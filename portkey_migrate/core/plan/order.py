@@ -1,7 +1,5 @@
 """Checks that the order of a plan can work: each name exists, needs form no cycle, and nothing needs what comes after it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from graphlib import CycleError, TopologicalSorter

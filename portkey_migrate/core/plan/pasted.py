@@ -1,7 +1,5 @@
 """Undoes what a web page, a chat or a mail adds to YAML that is copied from it. Each value keeps its line and column."""
 
-from __future__ import annotations
-
 import re
 
 import yaml

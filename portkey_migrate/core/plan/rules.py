@@ -3,8 +3,6 @@
 The name of a rule states what should be true. A phase can accept a warning by this name (`accept:`), so a rule cannot be renamed after a release.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from ipaddress import ip_interface
 from typing import NamedTuple

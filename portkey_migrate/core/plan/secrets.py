@@ -1,7 +1,5 @@
 """The filter for secrets in plain text: for plans, for what goes into Git, and for all that is quoted on a screen or in a log."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 from enum import IntEnum

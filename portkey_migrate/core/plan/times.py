@@ -4,8 +4,6 @@ A duration is written as `3m`, `1h30m`, `90 min` or `1.5h`. A number without a u
 in which a downtime may begin, is written as `Sat 14:00-18:00` or `Mon-Fri 10:00-16:00`, in the plan's timezone.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta

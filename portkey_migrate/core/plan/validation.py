@@ -1,10 +1,7 @@
 """Validates a document with a pydantic model, and turns pydantic's errors into faults with line and column."""
 
-from __future__ import annotations
-
 import typing
-from types import UnionType
-from typing import Annotated, Any, TypeVar, Union
+from typing import Annotated, Any, Union
 
 from pydantic import ValidationError
 
@@ -13,7 +10,6 @@ from portkey_migrate.core.plan.document import KEY, Document, Loc, Undecided
 from portkey_migrate.core.plan.entries.values import Entry, RemovedItem
 from portkey_migrate.core.plan.faults import Fault, describe, did_you_mean
 
-M = TypeVar("M", bound=Entry)
 _MAX_ROUNDS = 6
 #: Our message for each type of pydantic error.
 _MESSAGES = {
@@ -27,7 +23,7 @@ _MESSAGES = {
 }
 
 
-def validate(model: type[M], document: Document, faults: list[Fault]) -> M | None:
+def validate[M: Entry](model: type[M], document: Document, faults: list[Fault]) -> M | None:
     """The model of a document. None: no valid part is left.
 
     Invalid parts are removed and the rest is validated again, so that one run reports all faults.
@@ -105,6 +101,6 @@ def _allowed_keys(kind: Any, loc: Loc) -> list[str]:
 
 def _unwrapped(kind: Any) -> Any:
     """A type without Annotated and without `| None`."""
-    while typing.get_origin(kind) in (Annotated, Union, UnionType):
+    while typing.get_origin(kind) in (Annotated, Union):
         kind = typing.get_args(kind)[0]
     return kind

@@ -1,7 +1,5 @@
 """Whether the data of an app has a recent backup on K3s."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """The last good backup of a claim, and how old its schedule lets it become."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

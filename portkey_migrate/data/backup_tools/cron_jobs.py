@@ -1,7 +1,5 @@
 """The owner's own CronJobs for backups. Nothing shows what they save, so they count only to explain a missing backup."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

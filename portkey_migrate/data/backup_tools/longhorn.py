@@ -1,7 +1,5 @@
 """The backups of Longhorn's volumes (facts/longhorn#backups, facts/longhorn#recurring-jobs). A snapshot is none: it stays in the replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import count
 

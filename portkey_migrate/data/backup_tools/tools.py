@@ -1,7 +1,5 @@
 """The tools whose backups count."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """The backups of Velero that have the files of a claim. A Backup alone can have only objects (facts/velero#data-of-a-claim)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 from itertools import chain

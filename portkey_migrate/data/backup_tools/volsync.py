@@ -1,7 +1,5 @@
 """The last sync of each ReplicationSource. The check `backup-is-real` looks at what it has saved."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

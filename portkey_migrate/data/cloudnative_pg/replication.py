@@ -1,7 +1,5 @@
 """Moves the data of a cluster of CloudNativePG to the other side, in either direction (docs/reference/special-apps.md#cloudnativepg)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Whether a side has room for the first copy of a database. A Pod gets a volume as the operator would ask for it, and reports what is free there."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from portkey_migrate.apps.pods.helper_pods import PAUSE, HelperPods, failure_of_pod, part, trial

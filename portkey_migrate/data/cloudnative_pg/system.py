@@ -11,8 +11,6 @@
 The name of each is `SIDE/CLUSTER/KEY`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Checks before the stop of an app that a rollback could copy its files back. An automatic one would find that out only in the downtime."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.core.checks import check

@@ -9,8 +9,6 @@ A pass that keeps files takes two attempts if it needs new Pods: its sender is c
 `Pending` cannot have been asked to write.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import json

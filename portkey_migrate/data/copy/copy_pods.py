@@ -1,7 +1,5 @@
 """The Pods of a copy: a sender and a receiver that run the program in `volume_copy/`."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Starts the Pods of a copy ahead of its first pass, so that they pull their image and mount their volumes while other Pods start."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.pods.attachments import place_on_talos
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at

@@ -1,7 +1,5 @@
 """The claims on Talos that copies and exports fill."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked

@@ -1,7 +1,5 @@
 """What one command learns about the claims for the kept files of a volume. One can be bound and never mount, so only a Pod shows that it works."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 from portkey_migrate.apps.pods.helper_starts import PendingPod

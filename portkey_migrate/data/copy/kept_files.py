@@ -1,7 +1,5 @@
 """Tells the operator where a copy keeps what it replaces, whether the app can read that, and how to delete it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import chain

@@ -12,8 +12,6 @@ A store that the unfinished copy may have used is mounted in each case, if it ca
 nothing (`KEPT_IS_MISSING`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Copies the volumes of an app to the other cluster, for volumes that only one cluster can use."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 

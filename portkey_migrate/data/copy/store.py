@@ -3,8 +3,6 @@
 The first copy that keeps files creates it, and later ones use it again. No recipe names it, so the stored recipes of earlier releases get one too.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass

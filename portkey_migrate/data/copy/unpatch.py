@@ -3,8 +3,6 @@
 This runs on the operator's computer, on files that may be the only ones with that data. So it only reads them, and writes a new file.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import tempfile

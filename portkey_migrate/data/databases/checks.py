@@ -3,8 +3,6 @@
 A database that starts without its volume creates an empty one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

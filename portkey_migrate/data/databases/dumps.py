@@ -1,7 +1,5 @@
 """Saves a dump of a database on the operator's machine and tries to restore it, while the app still runs on the source."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from typing import ClassVar

@@ -4,8 +4,6 @@ Each runs a script in a container, through `kubectl exec`. It can lose the end o
 (facts/databases#complete-dumps). So a dump is complete only if it has its last line.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Asks the machines of K3s on which disks the volumes with the way `disk` are, and refuses a disk that cannot move safely."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import dropwhile

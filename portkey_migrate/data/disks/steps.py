@@ -3,8 +3,6 @@
 A person and a restart mount disks too. So a rollback does not undo what was sent: it has steps of its own, which say where the disk has to be.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from portkey_migrate.apps.workloads.admission import running_spec, starting_members

@@ -1,7 +1,5 @@
 """Checks of a home in which everything moves at once: what was exported, where it is, and how long everything is down."""
 
-from __future__ import annotations
-
 import platform
 from urllib.parse import urlsplit
 

@@ -3,8 +3,6 @@
 The password of the repository is lost with the computer. So the repository gets a second key, which the passphrase of the copies opens.
 """
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -59,7 +57,7 @@ class JournalSnapshots:
         try:
             values = json.loads(text)
             return StoredCopy(lineage, parse_position(position), values["key.age"].encode(), values["copy.age"].encode())
-        except (ValueError, KeyError, TypeError, AttributeError):
+        except ValueError, KeyError, TypeError, AttributeError:
             raise CopyRefused(f"snapshot {id_[:8]} in the repository for exports is not a copy of a journal") from None
 
     @contextmanager

@@ -6,8 +6,6 @@ K3s are saved by restic on the operator's machine: `Ref("exports", "Objects", ""
 restic tries for 15 minutes to reach a server that does not answer (measured with 0.18.1), so each command here has a timeout of its own.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib

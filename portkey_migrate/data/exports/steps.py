@@ -1,7 +1,5 @@
 """Exports volumes to a restic repository outside both clusters, and restores them, for a home in which K3s ends before Talos exists."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar

@@ -1,7 +1,5 @@
 """What follows from the plan's `in-memory` for keys that would end: a sentence in the question, or a refusal with a way to keep them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from importlib.resources import files
 

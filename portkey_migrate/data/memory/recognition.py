@@ -1,7 +1,5 @@
 """Recognizes Redis and Valkey in a workload, and judges by their settings whether a claim gets their keys. A running server is asked instead."""
 
-from __future__ import annotations
-
 import re
 
 from portkey_migrate.core.cluster.programs import Program

@@ -1,7 +1,5 @@
 """Asks a running Redis or Valkey how many keys it has, and whether a claim gets them (facts/databases#redis-and-valkey)."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Refuses to end a Pod that has data outside of its persistent volumes, until the plan leaves that data behind."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

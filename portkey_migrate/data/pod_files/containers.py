@@ -1,7 +1,5 @@
 """Reads which files a container has written outside of its persistent volumes (facts/kubernetes#files-that-end-with-a-pod)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

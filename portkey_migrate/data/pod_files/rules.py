@@ -1,7 +1,5 @@
 """Decides which of the files that end with a Pod look like data."""
 
-from __future__ import annotations
-
 import re
 from fnmatch import translate
 from posixpath import basename, dirname

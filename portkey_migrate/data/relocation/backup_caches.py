@@ -1,7 +1,5 @@
 """Keeps the backups of VolSync going after a volume has changed its node."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import CheckResult, ok

@@ -1,7 +1,5 @@
 """The checks of a relocation."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from http import HTTPStatus
 from typing import Any

@@ -1,7 +1,5 @@
 """The steps that remove what a relocation has made: its objects, and the directories that nothing needs any more."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from pathlib import PurePosixPath

@@ -1,7 +1,5 @@
 """Reads what a relocation takes along: the local volumes of an app that are not on their destination, and the workloads that mount them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What `migrate finish` removes of the relocations: the old folders, and our volumes for the folders that the apps use."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 So the Pods of the copy never use the app's claim, and meet none of its namespace's policies and quotas.
 """
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import field, replace
 from typing import ClassVar, Literal, NamedTuple

@@ -1,7 +1,5 @@
 """What keeps local volumes on their machine. The functions here are pure: `migrate init` and the check of a relocation both ask them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The passes of the copy between the two folders of a volume."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

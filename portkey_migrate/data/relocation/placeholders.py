@@ -1,7 +1,5 @@
 """Lets the scheduler and the kubelet of the destination answer for each Pod before the downtime, which also pulls its images."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

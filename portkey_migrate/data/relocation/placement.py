@@ -1,7 +1,5 @@
 """Whether the volumes of a relocation, and the Pods that mount them, can be on the nodes to which they go. It holds for both directions."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from typing import Any

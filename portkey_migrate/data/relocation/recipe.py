@@ -1,7 +1,5 @@
 """The order of a relocation, and of the steps that end one. `moves/rollback/relocations.py` puts a rollback together from them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 The fence refuses their replacements meanwhile. No workload is scaled, so GitOps, operators and scalers have nothing to correct and need no pause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

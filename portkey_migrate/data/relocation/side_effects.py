@@ -1,7 +1,5 @@
 """What else changes when an app runs on another node, or is down for a moment. The operator learns it before the downtime."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.apps.after_start.check import needs_you

@@ -1,7 +1,5 @@
 """Lets the app's own volume lead to the other folder. Its claim keeps its uid and its `spec`, so neither Git nor Helm sees a change."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Reads the relocation that takes the volumes of an earlier one back, and says what stands in its way."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

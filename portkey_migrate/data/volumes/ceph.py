@@ -4,8 +4,6 @@ An image without a watcher may still have a writer: a client that was frozen for
 (facts/ceph#frozen-writers). After a blocklist entry its writes fail within 0.25 s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from portkey_migrate.core.cluster.context import Context

@@ -1,7 +1,5 @@
 """Checks of the app's volumes: both clusters use the same image, deleting a claim does not delete it, and no other workload uses it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any

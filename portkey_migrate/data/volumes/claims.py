@@ -5,8 +5,6 @@ The volume is created before its claim. Then they bind in 0.07 s; in the other o
 The checks see that an app keeps its claims while it is scaled to 0, and starts again on the volumes that it had.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import replace

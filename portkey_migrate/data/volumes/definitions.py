@@ -3,8 +3,6 @@
 Most fields of a claim cannot change, so a deployer that finds a difference fails for ever, or deletes the claim.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Who else mounts the folders of a K3s node that an app's move copies (`hostPath`). No fence refuses their Pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.core.cluster.context import Context, is_finished

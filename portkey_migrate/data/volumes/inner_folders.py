@@ -4,8 +4,6 @@ A `hostPath` follows a symbolic link, and a copy does not. A file that the app r
 renamed or linked between two of them in a rollback.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from pathlib import PurePosixPath

@@ -1,7 +1,5 @@
 """Whether a StorageClass is certain to give a claim of `migrate` a volume of its own."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -4,8 +4,6 @@ Talos has few writable folders, which is why a claim takes their place. On K3s t
 volume. The app itself keeps its `hostPath` there. A folder inside another one of the app is copied with that one.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Retains each volume that a move fills on Talos, so that its data outlives a deleted claim. The volume remembers its own policy."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar

@@ -4,8 +4,6 @@ What another one writes would never reach the app, and a rollback would replace 
 is stopped, is a known loss.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 

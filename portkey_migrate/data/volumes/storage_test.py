@@ -3,8 +3,6 @@
 They are in a Namespace of their own, and are removed after the test.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 The functions here are pure. `migrate init` calls `propose`, and every other command calls `assign` with the plan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Finds what has deployed an object: its Helm release, and the objects of Flux, Argo CD or K3s that manage it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Hashable, Iterator
 

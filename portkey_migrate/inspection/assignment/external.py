@@ -1,7 +1,5 @@
 """Recognises routes and Services without a workload, such as those for a NAS (docs/reference/traffic.md#routes-without-a-workload)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import product
 
@@ -24,7 +22,8 @@ def written_destinations(service: Object, slices: Iterable[Object]) -> list[str]
     key = ObjectKey("Service", ObjectMeta(service).namespace, ObjectMeta(service).name)
     found: set[str] = set()
     for endpoint_slice in (one for one in slices if _service_of(one) == key):
-        for endpoint, port in product(endpoint_slice.get("endpoints") or (), endpoint_slice.get("ports") or [{}]):
+        ports: list[Object] = endpoint_slice.get("ports") or [{}]
+        for endpoint, port in product(endpoint_slice.get("endpoints") or (), ports):
             if "targetRef" not in endpoint:
                 found.update(f"{address}:{port.get('port', '')}" for address in endpoint["addresses"])
     return sorted(found)

@@ -1,7 +1,5 @@
 """What the field managers of an object tell about its origin, where its labels and its name mislead."""
 
-from __future__ import annotations
-
 import re
 
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta

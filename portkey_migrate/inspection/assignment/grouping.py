@@ -1,7 +1,5 @@
 """Proposes which workloads form an app, in the way that their owner has deployed them. `migrate init` writes the result into the plan."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 A workload is the object at the top of a chain of owners that ends in Pods: a Deployment, or the custom resource from which an operator makes them.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, cast

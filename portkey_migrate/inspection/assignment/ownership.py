@@ -3,8 +3,6 @@
 References decide first. An object that nothing refers to goes by its Helm release, its name and labels, what deploys it, and its namespace.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 

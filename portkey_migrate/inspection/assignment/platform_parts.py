@@ -1,7 +1,5 @@
 """Recognizes the parts of the platform, of which each cluster has its own: network, storage, GitOps, operators and the agents on each node."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase

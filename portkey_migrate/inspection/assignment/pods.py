@@ -1,7 +1,5 @@
 """The app to which a Pod belongs. Neither its namespace nor its workload has to be named after that app."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import carries_traffic, interrupted_pods, name_of
 from portkey_migrate.core.cluster.workloads import owner_of

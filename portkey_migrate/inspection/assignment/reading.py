@@ -1,7 +1,5 @@
 """The assignment of K3s' objects as a context sees it: read once, and kept until the context is refreshed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import NoReturn

@@ -3,8 +3,6 @@
 References go both ways. A Pod names its Secret, but a Service names the Pods. Either way the second object goes with the workload.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict
@@ -271,7 +269,7 @@ def _own_networks(annotation: str, namespace: str) -> list[tuple[str, Any]]:
     """The kind and the name of each network in this namespace that a Pod joins by Multus. One in another namespace is a setting of the cluster."""
     try:
         networks = [(network.get("namespace"), network.get("name")) for network in json.loads(annotation)]
-    except (ValueError, TypeError, AttributeError):  # the short form: NAMESPACE/NAME@INTERFACE, ...
+    except ValueError, TypeError, AttributeError:  # the short form: NAMESPACE/NAME@INTERFACE, ...
         networks = [text.strip().partition("@")[0].rpartition("/")[::2] for text in annotation.split(",")]
     return [("NetworkAttachmentDefinition", name) for place, name in networks if (place or namespace) == namespace]
 

@@ -1,7 +1,5 @@
 """Finds the workloads that the plan selects for an app: by `select`, or else by the app's name, and in the order of `members`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Finds the programs that let their API server review the tokens of callers, as Vault does (facts/kubernetes#token-reviews)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The labels and annotations that releases up to 0.4.0 left out of a copy, and that a copy has today."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

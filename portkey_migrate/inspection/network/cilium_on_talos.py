@@ -1,7 +1,5 @@
 """The settings that Cilium has on Talos, or will get from the plan, and the remedy that changes one of them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

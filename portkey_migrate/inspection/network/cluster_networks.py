@@ -1,7 +1,5 @@
 """The Pod and Service networks of both clusters. They can be the same, so an address does not tell its cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Network
 from itertools import islice

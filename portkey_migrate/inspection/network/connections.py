@@ -1,7 +1,5 @@
 """The connections inside the cluster that the objects of an app show: to DNS, to the Services that it names, and from its callers and routes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import cached_property
 from itertools import product

@@ -1,7 +1,5 @@
 """Recognizes a DHCP server by its settings (facts/k3s#dhcp-servers). A declared port 67 is no sign, because it stays when DHCP is off."""
 
-from __future__ import annotations
-
 import re
 
 from portkey_migrate.core.cluster.programs import Program, image_name

@@ -1,7 +1,5 @@
 """What enforces NetworkPolicies on a cluster, or will on a Talos that the plan has yet to install."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Finds the address that kube-vip gives to the API server of K3s (facts/k3s#the-address-of-the-api-server)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.core.cluster.context import Context

@@ -1,7 +1,5 @@
 """What NetworkPolicies say about a Pod and its connections (facts/kubernetes#network-policies)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_network

@@ -1,7 +1,5 @@
 """Which network plugin a cluster has, as the images of its DaemonSets show."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from portkey_migrate.core.cluster.context import Context

@@ -1,7 +1,5 @@
 """Finds who serves a route on a cluster, and at which address and port: the controller of its IngressClass, Traefik, or its Gateways."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

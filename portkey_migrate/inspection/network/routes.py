@@ -1,7 +1,5 @@
 """Reads the hosts, paths and Services of a route of any kind: Ingress, Traefik's IngressRoutes, and the Gateway API."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple

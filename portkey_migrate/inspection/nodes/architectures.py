@@ -3,8 +3,6 @@
 No registry is asked in a home whose machines all have one architecture.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 `migrate init`, the order of a plan and the checks all ask here.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The servers of K3s, as their Nodes describe them (facts/k3s#what-a-node-says-about-etcd)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,15 +3,13 @@
 `migrate init`, a conversion and its rollback use it. It does not know what was copied or what the plan leaves behind.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from ipaddress import ip_address
 from typing import Any, NamedTuple, Protocol
 
-from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import is_finished, is_node_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_copy_pod
 from portkey_migrate.core.cluster.selectors import node_labels, selects_node
@@ -208,7 +206,7 @@ class MachineData:
             if machines := self.nfs_machines(share):
                 yield Data(NFS, share, f"NFS directory {self._server_text(share)} of {owner.what}", machines)
 
-    @computed_once
+    @cached_property
     def owners(self) -> list[PodOwner]:
         """The workloads and single Pods of the cluster."""
         return list(self._read_owners(self.side))
@@ -293,7 +291,7 @@ class MachineData:
             targets |= {external, external.partition(".")[0], *(self.resolve(external) or ())}
         return frozenset(name for name, node in self._nodes.items() if targets & {name, *_addresses(node)})
 
-    @computed_once
+    @cached_property
     def _nodes(self) -> Mapping[str, Object]:
         deleted = {self.also: {"metadata": {"name": self.also}}} if self.also else {}
         return deleted | {ObjectMeta(node).name: node for node in self.cluster.list(self.side, "Node")}

@@ -6,8 +6,6 @@ order of these events is compared, never two clocks. An app whose volumes are al
 node, and the kubelet serves its log. The same kubelet has to hand over the request for the last pass, which fails if a file still changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """What the names, labels and taints of K3s' nodes become on Talos."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from copy import deepcopy

@@ -4,8 +4,6 @@ These are resources, node selectors, required node affinity and taints (kubernet
 preferences are not considered.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import reduce

@@ -1,7 +1,5 @@
 """The nodes on which an app will run: those that Talos has, or those that the plan will give it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from portkey_migrate.core import yaml_writer

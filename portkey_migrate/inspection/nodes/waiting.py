@@ -1,7 +1,5 @@
 """An app that has been down on K3s since a drain, as its plan accepts. Its move relies on what was recorded before that drain."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

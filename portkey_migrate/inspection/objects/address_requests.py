@@ -1,7 +1,5 @@
 """The fields with which an object asks for an IP address that K3s uses. A copy lacks them, and its deployer must not bring them back."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, kind_name_of

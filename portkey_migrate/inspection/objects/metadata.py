@@ -1,7 +1,5 @@
 """Which labels and annotations a copy gets: all but those in the table `LEFT_OUT` (docs/reference/workloads.md#who-manages-a-copy)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from enum import Enum, auto
 from typing import Any, NamedTuple

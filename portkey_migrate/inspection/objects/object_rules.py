@@ -1,7 +1,5 @@
 """How an object is copied to another cluster: one default, and a small rule for each kind that needs more."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable, Iterable, Mapping

@@ -1,7 +1,5 @@
 """The table of who writes a Secret. Copying, seeding, comparing, rolling back and rebuilding all ask here (docs/reference/secrets.md)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """The components of K3s' platform, and how each gets to Talos. A component is what was installed together, such as one Helm release."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

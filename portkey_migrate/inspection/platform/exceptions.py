@@ -1,7 +1,5 @@
 """The reasons for which an object of the platform stays on K3s although a person or a deployer has made it. Any other one is copied."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence

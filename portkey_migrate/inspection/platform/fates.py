@@ -3,8 +3,6 @@
 Collecting the objects of each component would miss some: kubectl keeps no list, and the CRDs of a chart can be in no release.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import chain

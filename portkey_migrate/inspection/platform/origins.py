@@ -1,7 +1,5 @@
 """Where an object of the platform comes from: from the cluster itself, from a controller, with a component, or from the owner."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta

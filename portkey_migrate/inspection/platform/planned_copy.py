@@ -1,7 +1,5 @@
 """The copy of the platform as a context sees it: the fates under its plan, and its tasks with the objects that they will copy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from itertools import chain

@@ -1,10 +1,7 @@
 """The product that a cluster has in each role, and the ingress controllers that a plan can name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import TypeVar
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
@@ -15,7 +12,6 @@ from portkey_migrate.inspection.network.route_addresses import service_of
 
 #: The products of a cluster whose entry in the plan does not name them.
 DEFAULTS = {"gitops": ARGOCD, "ingress": "ingress-nginx"}
-Product = TypeVar("Product")
 
 
 @dataclass(frozen=True)
@@ -49,7 +45,7 @@ def chosen_name(platforms: Mapping[str, Mapping[str, str]], side: str, role: str
     return platforms.get(side, {}).get(role, DEFAULTS[role])
 
 
-def product_named(name: str, side: Side, known: Mapping[str, Product]) -> Product:
+def product_named[Product](name: str, side: Side, known: Mapping[str, Product]) -> Product:
     if name not in known:
         raise UnknownName(f"this version does not know {name}, which the {side} cluster has")
     return known[name]

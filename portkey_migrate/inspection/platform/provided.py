@@ -3,8 +3,6 @@
 Only a look at the whole plan counts on them, through `Context.tasks_ahead`. A move has none, so it is blocked by whatever is still missing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """A Kustomization, HelmRelease or Application can deploy several apps. On the target it stays paused until all of them are committed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -3,14 +3,12 @@
 Only paths are compared. The objects do not show a symbolic link, a bind mount, or the folder behind an SMB share or behind the root of NFSv4.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import NamedTuple
 
-from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.groups import grouped
@@ -104,7 +102,7 @@ class FolderAccesses:
 
     # ---- all accesses ----
 
-    @computed_once
+    @cached_property
     def _at(self) -> Mapping[Place, Sequence[Access]]:
         volumes = (volume for volume in self._volumes.values() if not value_at(volume, _ROOT_OF_PROVISIONER))
         accesses = list(map(self.of_volume, volumes))
@@ -112,21 +110,21 @@ class FolderAccesses:
             accesses += self._of_owner(owner)
         return grouped((place, access) for access in accesses for place in access.places)
 
-    @computed_once
+    @cached_property
     def _at_or_below(self) -> Mapping[Place, Sequence[Access]]:
         pairs: list[tuple[Place, Access]] = []
         for place, accesses in self._at.items():
             pairs += ((above, access) for above in place.upwards() for access in accesses)
         return grouped(pairs)
 
-    @computed_once
+    @cached_property
     def _volumes(self) -> Mapping[tuple[str, str], Object]:
         """The bound PersistentVolumes, by the namespace and the name of their claims. No app uses those through which a relocation copies."""
         bound = (volume for volume in self._cluster.list("source", "PersistentVolume") if value_at(volume, "status.phase") == "Bound")
         of_apps = (volume for volume in bound if not str(value_at(volume, "spec.claimRef.name")).startswith(FOLDER_CLAIM))
         return {(value_at(volume, "spec.claimRef.namespace"), value_at(volume, "spec.claimRef.name")): volume for volume in of_apps}
 
-    @computed_once
+    @cached_property
     def _owners(self) -> list[PodOwner]:
         return [owner for owner in self._machine_data.owners if not owner.is_transient and not is_provisioner(owner.spec)]
 
@@ -139,7 +137,7 @@ class FolderAccesses:
 
     # ---- who mounts a claim, and on which machine ----
 
-    @computed_once
+    @cached_property
     def _users(self) -> Mapping[tuple[str, str], Sequence[_User]]:
         """By namespace and claim. The claims of a StatefulSet have `*` in place of their ordinal."""
         pairs = []
@@ -187,7 +185,7 @@ class FolderAccesses:
             servers = self._nfs_servers if machines else []
         return access._replace(places=frozenset(places), share=share, servers=frozenset(server.what for server in servers))
 
-    @computed_once
+    @cached_property
     def _nfs_servers(self) -> list[PodOwner]:
         """The workloads that can answer at the address of a machine."""
         return [owner for owner in self._owners if _is_nfs_server(owner.spec)]

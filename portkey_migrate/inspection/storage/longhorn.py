@@ -1,7 +1,5 @@
 """Which replicas of a Longhorn volume have all its data (facts/longhorn#healthy-replicas)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from portkey_migrate.core.cluster.context import Context

@@ -1,7 +1,5 @@
 """Places replicas on disks as Longhorn does (facts/longhorn#room-for-replicas). Nothing here reads a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The settings, disks and backup target of a Longhorn, from its own objects (facts/longhorn#settings, facts/longhorn#disks)."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

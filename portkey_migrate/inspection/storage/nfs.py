@@ -1,7 +1,5 @@
 """Shares: folders of an NFS or SMB server, as volumes of Pods and PersistentVolumes name them. Each is written as `server:/path`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Reads the clusters of CloudNativePG: their fields, and how far a replica has come (facts/databases#cloudnativepg)."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, Protocol, TypedDict, cast
 

@@ -1,7 +1,5 @@
 """When a backup or a CronJob runs, by its cron schedule."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from itertools import islice
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
@@ -32,6 +30,6 @@ def scheduled_runs(schedule: str, start: datetime, count: int, *, before: bool =
             field.removesuffix("/1") if field == "*/1" else field.replace("*/", span) for field, span in ((day, "1-31/"), (weekday, "0-6/"))
         )
         found = list(islice(CronSim(f"{minute} {hour} {day} {month} {weekday}", start.astimezone(zone), reverse=before), count))
-    except (CronSimError, ValueError, ZoneInfoNotFoundError, OSError):
+    except CronSimError, ValueError, ZoneInfoNotFoundError, OSError:
         return []
     return [run.astimezone(UTC) for run in found] if len(found) == count else []

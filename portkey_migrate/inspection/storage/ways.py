@@ -4,8 +4,6 @@ A method gives the default for the volumes of an app, and the plan can correct e
 nothing, and discovery refuses them for a volume that Talos cannot use.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH

@@ -1,7 +1,5 @@
 """Which images the Pods of a workload run. A digest names one image for ever, while a tag can be moved to another one."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Looks into the containers of either cluster: with `kubectl exec`, and at the ConfigMaps and Secrets that they get."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Any

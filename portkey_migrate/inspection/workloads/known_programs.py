@@ -1,7 +1,5 @@
 """Recognizes the programs on which a whole home can depend, such as DNS, a VPN or a login server, and those that must not run twice."""
 
-from __future__ import annotations
-
 import re
 
 from portkey_migrate.core.cluster.programs import Program, image_name

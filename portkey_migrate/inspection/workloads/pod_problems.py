@@ -4,8 +4,6 @@ The results of checks are recorded, and logs can contain secrets. So a log is no
 failed, and only shown on the operator's terminal.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, timedelta
@@ -88,7 +86,7 @@ def events_of_pod(context: Context, ref: Ref, pod: Observation) -> StartEvents:
     """Leaves out the events of earlier Pods with the same name."""
     try:
         events = context.list(ref.system, "Event", ref.namespace)
-    except (Unreachable, NotServed):
+    except Unreachable, NotServed:
         return StartEvents()
     own = [event for event in events if value_at(event, "involvedObject.uid") == pod.uid]
     of_claims = [event for event in events if value_at(event, "involvedObject.kind") == "PersistentVolumeClaim"]
@@ -206,7 +204,7 @@ def _newest_events(read: Callable[[], Sequence[Mapping[str, Any]]], workload: Re
     names = {pod["metadata"].get("name") for pod in pods}
     try:
         events = sorted(read(), key=lambda event: (event.get("type") == "Warning", _when(event)))
-    except (Unreachable, NotServed):
+    except Unreachable, NotServed:
         return ""  # only the explanation is missing; the role may not allow to list events
 
     def about(event: Mapping[str, Any]) -> bool:

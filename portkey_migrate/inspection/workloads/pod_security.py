@@ -3,8 +3,6 @@
 See facts/talos#pod-security.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

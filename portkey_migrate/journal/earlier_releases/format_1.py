@@ -3,8 +3,6 @@
 Both formats never change. The conversion therefore uses no step, check or recipe of today, whose names and fields can grow.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

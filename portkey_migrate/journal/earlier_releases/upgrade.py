@@ -3,8 +3,6 @@
 The new tables and the new seal are one commit. So after a kill the journal has either format, and a valid seal.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing

@@ -4,8 +4,6 @@ Reproduces facts/kubernetes#admission-policies, facts/simplifications#kubernetes
 facts/kubernetes#quotas-of-other-kinds and facts/kubernetes#drains-and-disruption-budgets.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#discovery, facts/kubernetes#telling-clusters-apart, facts/simplifications#kubernetes-api and facts/kubernetes#permissions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ Reproduces facts/kubernetes#refusals, facts/kubernetes#defaults-and-notations, f
 facts/kubernetes#services-without-a-selector, facts/kubernetes#endpoints and facts/kubernetes#fields-that-cannot-change.
 """
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 from typing import Any

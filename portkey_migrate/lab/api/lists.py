@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#lists and facts/kubernetes#watches.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

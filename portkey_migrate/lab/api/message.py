@@ -5,8 +5,6 @@ Each refusal is a `Status`. Its texts were measured on a real 1.35.4, because op
 Reproduces facts/kubernetes#refusals.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field

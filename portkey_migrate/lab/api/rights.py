@@ -5,8 +5,6 @@ A user is immutable: to remove a permission, the scenario `permission-missing` r
 Reproduces facts/kubernetes#permissions and facts/simplifications#kubernetes-api.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

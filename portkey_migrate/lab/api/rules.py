@@ -7,8 +7,6 @@ Reproduces facts/kubernetes#fields-that-cannot-change, facts/kubernetes#defaults
 facts/argo-cd#operations and facts/simplifications#kubernetes-api.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import itertools

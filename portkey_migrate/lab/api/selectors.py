@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#lists.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import lru_cache

@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#refusals and facts/kubernetes#container-logs.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -4,8 +4,6 @@ Reproduces facts/kubernetes#patches, facts/simplifications#kubernetes-api, facts
 facts/kubernetes#field-managers and facts/kubernetes#scale.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Iterator
@@ -64,7 +62,7 @@ def _json_patch(old: Object, steps: list[Any]) -> Object:
     for step in steps:
         try:
             doc = _apply_step(doc, step["op"], _pointer(step["path"]), step)
-        except (KeyError, IndexError, TypeError, ValueError, AttributeError):
+        except KeyError, IndexError, TypeError, ValueError, AttributeError:
             raise _rejected() from None
     if not isinstance(doc, dict):
         raise _rejected()

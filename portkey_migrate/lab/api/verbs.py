@@ -6,8 +6,6 @@ Reproduces facts/kubernetes#versions-and-preconditions, facts/kubernetes#finaliz
 facts/kubernetes#refusals.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import Any

@@ -3,8 +3,6 @@
 Reproduces facts/platform-components#ansible.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

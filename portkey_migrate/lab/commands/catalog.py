@@ -4,8 +4,6 @@ A command is a function (world, argv, stdin) that returns `{code, stdout, stderr
 line that continues it after `takes` seconds. If the caller kills it before, it does not continue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from portkey_migrate.lab.calls import Result

@@ -3,8 +3,6 @@
 Reproduces facts/platform-components#charts-with-dependencies and facts/platform-components#custom-resource-definitions.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """What a command gets from its command line: its options, its files and its cluster."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence
@@ -132,7 +130,7 @@ def _host_in_file(world: Simulation, kubeconfig: str, context: str) -> str:
         cluster = next(one["context"]["cluster"] for one in config["contexts"] if one["name"] == name)
         server = urlsplit(next(one["cluster"]["server"] for one in config["clusters"] if one["name"] == cluster))
         return world.environment.local_addresses.get(server.netloc, str(server.hostname))
-    except (OSError, StopIteration, KeyError, TypeError):
+    except OSError, StopIteration, KeyError, TypeError:
         raise NoContextError(context) from None
 
 

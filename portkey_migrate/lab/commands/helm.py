@@ -3,8 +3,6 @@
 Reproduces facts/platform-components#helm and facts/platform-components#custom-resource-definitions.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import asdict

@@ -3,8 +3,6 @@
 Reproduces facts/databases#complete-dumps, facts/databases#counting-rows and facts/simplifications#workloads.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Mapping

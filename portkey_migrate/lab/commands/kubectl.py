@@ -3,8 +3,6 @@
 Reproduces facts/platform-components#kubectl.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -3,8 +3,6 @@
 Reproduces facts/restic#repositories.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path

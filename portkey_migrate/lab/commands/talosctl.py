@@ -3,8 +3,6 @@
 Reproduces facts/talos#output-of-talosctl, facts/talos#the-right-machine and facts/talos#bootstrap-once.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

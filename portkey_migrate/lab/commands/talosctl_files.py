@@ -3,8 +3,6 @@
 Reproduces facts/talos#output-of-talosctl and facts/talos#machine-configuration.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 from pathlib import Path

@@ -4,8 +4,6 @@ Each thread of `migrate` has its own connection. `tell` sends a message without 
 so at most one thread runs at a time. The lab's time advances only while all threads wait.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import itertools

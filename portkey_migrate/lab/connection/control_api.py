@@ -1,7 +1,5 @@
 """The control requests of a rehearsal: copies, time, faults and the verdict. This is its only access to the simulation."""
 
-from __future__ import annotations
-
 import json
 import traceback
 from pathlib import Path

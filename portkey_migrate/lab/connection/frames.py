@@ -1,7 +1,5 @@
 """The messages on the lab's socket: a length, one line of JSON, and bytes. `migrate` imports this too, so it uses only the standard library."""
 
-from __future__ import annotations
-
 import json
 import struct
 from typing import Any

@@ -1,7 +1,5 @@
 """HTTP/1.1 on a connection of `migrate` or kubectl: responses with a Content-Length, watches in chunks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from http.client import responses
 

@@ -9,8 +9,6 @@ shares the lab's clock. The caller runs the event loop:
     server.next_timeout()                                       # the caller may advance the clock to this time
 """
 
-from __future__ import annotations
-
 import base64
 import selectors
 import socket
@@ -102,7 +100,7 @@ class _Connection:
             with suppress(BlockingIOError, ssl.SSLWantReadError):  # nothing more has arrived
                 self._receive()
             self._flush()
-        except (OSError, http1.BadRequestError):
+        except OSError, http1.BadRequestError:
             self.close()
 
     def close(self) -> None:

@@ -3,8 +3,6 @@
 Reproduces facts/platform-components#charts-with-dependencies.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

@@ -5,8 +5,6 @@ answers the next one, then the control requests of the rehearsal, and then runs 
 scheduling.
 """
 
-from __future__ import annotations
-
 import contextlib
 import selectors
 import socket

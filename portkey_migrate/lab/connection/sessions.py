@@ -3,8 +3,6 @@
 Reproduces facts/ceph#commands-that-hang and facts/simplifications#faults.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 from collections.abc import Callable, Mapping

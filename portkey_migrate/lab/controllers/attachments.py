@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#volumes-in-use, facts/kubernetes#detaching-volumes and facts/simplifications#volumes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 from collections.abc import Iterable

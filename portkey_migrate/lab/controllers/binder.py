@@ -5,8 +5,6 @@ facts/volsync#claims-that-fill-themselves, facts/simplifications#volumes, facts/
 facts/talos#folders-on-the-disk, facts/kubernetes#replacing-a-bound-volume and facts/kubernetes#nfs-volumes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import uuid

@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#drains-and-disruption-budgets, facts/kubernetes#quota-of-zero-pods and facts/simplifications#kubernetes-api.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from portkey_migrate.lab.api.admission import quota_names, used_amounts

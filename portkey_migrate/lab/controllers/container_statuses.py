@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#init-containers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from portkey_migrate.lab.objects.store import Object

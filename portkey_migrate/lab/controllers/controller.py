@@ -5,8 +5,6 @@ that are due. Nothing else wakes it, so a period without changes costs nothing. 
 their names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any

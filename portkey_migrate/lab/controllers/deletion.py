@@ -5,8 +5,6 @@ These are three controllers of the real controller-manager.
 Reproduces facts/kubernetes#finalizers-and-owners, facts/kubernetes#deleted-namespaces and facts/kubernetes#claims-in-use.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

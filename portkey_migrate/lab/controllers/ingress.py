@@ -5,8 +5,6 @@ facts/ingress-nginx#time-until-a-change-is-served, facts/ingress-nginx#redirects
 facts/ingress-nginx#plain-http.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 Reproduces facts/volsync#schedules, facts/simplifications#backups, facts/kubernetes#jobs-on-a-schedule and facts/simplifications#workloads.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ Reproduces facts/kubernetes#image-pulls, facts/kubernetes#pods-and-their-claims,
 facts/kubernetes#volumes-in-use, facts/ceph#driver-secrets, facts/k3s#local-volumes and facts/simplifications#volumes.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ Reproduces facts/kubernetes#silent-nodes, facts/kubernetes#pods-of-a-deleted-nod
 facts/kubernetes#pods-that-do-not-fit and facts/simplifications#workloads.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 from collections import Counter

@@ -3,8 +3,6 @@
 Reproduces facts/certificates-and-secrets#external-secrets, facts/simplifications#workloads and facts/certificates-and-secrets#generated-passwords.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterable, Iterator

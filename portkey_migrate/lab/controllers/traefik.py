@@ -6,8 +6,6 @@ Reproduces facts/traefik#rules-and-priorities, facts/simplifications#network, fa
 facts/traefik#forwarding-to-another-cluster, facts/traefik#entry-points, facts/traefik#middlewares and facts/traefik#https-to-the-backend.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Callable, Iterable, Iterator

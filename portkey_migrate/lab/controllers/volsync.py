@@ -7,8 +7,6 @@ Reproduces facts/volsync#first-sync, facts/volsync#manual-trigger, facts/volsync
 facts/volsync#conditions, facts/volsync#failed-runs and facts/simplifications#backups.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable
 from dataclasses import dataclass

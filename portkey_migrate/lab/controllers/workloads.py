@@ -4,8 +4,6 @@ Reproduces facts/kubernetes#scaling-to-zero, facts/kubernetes#rollout-strategies
 facts/kubernetes#back-off-after-a-quota, facts/kubernetes#claims-of-a-statefulset and facts/kubernetes#daemonsets.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable

@@ -5,8 +5,6 @@ facts/argo-cd#operations, facts/argo-cd#leftovers-of-the-last-operation, facts/a
 facts/simplifications#argo-cd.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from fnmatch import fnmatchcase

@@ -4,8 +4,6 @@ Reproduces facts/argo-cd#drift-on-resume, facts/simplifications#argo-cd, facts/a
 facts/argo-cd#leftovers-of-the-last-operation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
@@ -67,7 +65,7 @@ def contains(live: Any, desired: Any) -> bool:
     if isinstance(desired, dict):
         return isinstance(live, dict) and all(contains(live.get(key), value) for key, value in desired.items())
     if isinstance(desired, list):
-        return isinstance(live, list) and len(live) == len(desired) and all(map(contains, live, desired))
+        return isinstance(live, list) and len(live) == len(desired) and all(map(contains, live, desired, strict=True))
     return bool(live == desired)
 
 

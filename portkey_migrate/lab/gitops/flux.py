@@ -4,8 +4,6 @@ Reproduces facts/flux#time-until-a-commit-is-applied, facts/simplifications#flux
 facts/flux#helm-releases, facts/flux#labels, facts/flux#patches and facts/platform-components#helm.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import reduce

@@ -4,8 +4,6 @@ Reproduces facts/etcd#two-members, facts/etcd#removing-a-member, facts/etcd#elec
 facts/etcd#without-a-quorum and facts/simplifications#machines.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from typing import NamedTuple

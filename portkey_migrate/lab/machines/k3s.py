@@ -19,8 +19,6 @@ Reproduces facts/k3s#servers-and-their-database, facts/k3s#removing-a-server, fa
 facts/simplifications#machines, facts/etcd#restored-members and facts/etcd#removing-a-member.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ Reproduces facts/k3s#the-systemd-unit, facts/k3s#joining-again, facts/k3s#snapsh
 facts/talos#the-right-disk and facts/k3s#containers-outlive-the-service.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -5,8 +5,6 @@
 Reproduces facts/k3s#commands-on-a-machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any

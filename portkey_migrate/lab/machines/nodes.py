@@ -6,8 +6,6 @@ Reproduces facts/kubernetes#silent-nodes, facts/ceph#watchers, facts/k3s#contain
 facts/simplifications#workloads.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any

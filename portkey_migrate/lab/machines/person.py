@@ -3,8 +3,6 @@
 Reproduces facts/simplifications#machines.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from typing import Literal

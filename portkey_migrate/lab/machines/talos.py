@@ -8,8 +8,6 @@ facts/talos#stages-of-a-machine, facts/talos#a-worker-before-the-bootstrap, fact
 facts/talos#a-failed-installation and facts/simplifications#machines.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Reproduces facts/talos#machine-configuration.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ LoadBalancer, or a port of a node. A connection to a relay ends at a Pod of the 
 Reproduces facts/simplifications#relays, facts/kubernetes#connections-between-clusters, facts/kubernetes#endpoints and facts/simplifications#network.
 """
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import re

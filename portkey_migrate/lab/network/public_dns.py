@@ -5,8 +5,6 @@ With the policy `sync`, it deletes the names of its owner for which its own clus
 Reproduces facts/external-dns#owners-and-policies and facts/simplifications#network.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ The answer depends on what each ingress has loaded and which Pods run at that ti
 Reproduces facts/ingress-nginx#services-without-endpoints, facts/simplifications#network and facts/simplifications#workloads.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

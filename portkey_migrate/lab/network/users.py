@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#connections-between-clusters, facts/simplifications#network and facts/simplifications#volumes.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, NamedTuple

@@ -4,8 +4,6 @@
 selectors, discovery and RBAC follow from it; a kind with its own rules also needs a line in `api/rules.py`.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

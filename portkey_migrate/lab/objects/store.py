@@ -5,8 +5,6 @@ that are never changed in place: a write replaces the dict, so references to the
 cheap. This module does not handle HTTP, users or permissions.
 """
 
-from __future__ import annotations
-
 import hashlib
 import random
 import uuid

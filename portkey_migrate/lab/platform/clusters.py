@@ -6,8 +6,6 @@ network, no custom resources, no ingress.
 Reproduces facts/talos#bootstrap-once, facts/talos#pod-security and facts/talos#without-a-network-plugin.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -6,8 +6,6 @@ Reproduces facts/traefik#entry-points, facts/k3s#local-volumes, facts/simplifica
 facts/platform-components#custom-resource-definitions, facts/platform-components#addresses-of-services and facts/platform-components#devices.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass

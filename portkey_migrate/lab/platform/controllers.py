@@ -6,8 +6,6 @@ facts/k3s#addresses-of-services, facts/platform-components#metallb, facts/simpli
 facts/platform-components#custom-resource-definitions.
 """
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import re

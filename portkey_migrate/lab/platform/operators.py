@@ -3,8 +3,6 @@
 Reproduces facts/platform-components#operators-revert-changes and facts/simplifications#platform-components.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 

@@ -3,8 +3,6 @@
 Reproduces facts/platform-components#helm.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

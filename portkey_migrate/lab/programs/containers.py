@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#image-pulls, facts/kubernetes#container-logs, facts/kubernetes#pods-that-end and facts/simplifications#workloads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 A program is recognised by its name among the words of a container's command: `python -m volume_copy …`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 

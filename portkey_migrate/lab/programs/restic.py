@@ -3,8 +3,6 @@
 Reproduces facts/restic#backups-and-restores.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import json

@@ -7,8 +7,6 @@ releases have such Pods.
 Reproduces facts/simplifications#copies-of-volumes.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import json
@@ -82,7 +80,7 @@ class VolumeCopy(Program):
     def _start(self, world: Simulation) -> Exit | None:
         try:
             self.options = _parser().parse_args(self.arguments)
-        except (argparse.ArgumentError, SystemExit):
+        except argparse.ArgumentError, SystemExit:
             return Exit(WRONG_ARGUMENTS)
         problem = self._problem(world)
         if not problem and self.options.side == "restore":

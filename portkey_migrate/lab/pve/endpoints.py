@@ -3,8 +3,6 @@
 Reproduces facts/proxmox#parameters and facts/proxmox#errors.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -3,8 +3,6 @@
 Reproduces facts/proxmox#tasks, facts/proxmox#errors, facts/simplifications#proxmox-ve and facts/proxmox#usb-devices.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ Reproduces facts/proxmox#errors, facts/proxmox#tasks, facts/proxmox#changed-conf
 facts/simplifications#proxmox-ve.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import uuid

@@ -4,8 +4,6 @@ Reproduces facts/proxmox#detached-disks, facts/simplifications#proxmox-ve, facts
 facts/proxmox#protection.
 """
 
-from __future__ import annotations
-
 import copy
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Scenarios in which a backup or an export cannot be trusted."""
 
-from __future__ import annotations
-
 from portkey_migrate.lab.controllers.volsync import EMPTY_BACKUP_LOG
 from portkey_migrate.lab.faults import CallHook, add_hook
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make

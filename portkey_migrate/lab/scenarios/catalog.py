@@ -1,7 +1,5 @@
 """Lists the scenarios, and applies one by its name."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from portkey_migrate.lab import app_facts

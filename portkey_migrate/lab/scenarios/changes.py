@@ -1,7 +1,5 @@
 """What scenarios of several subjects look up or change: Git, volumes and machines."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Scenarios of a whole cluster: its API, its nodes, and what is installed on it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from portkey_migrate.lab.api.rights import Rule

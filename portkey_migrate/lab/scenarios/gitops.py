@@ -1,7 +1,5 @@
 """Scenarios in which Argo CD or Flux works against a move."""
 
-from __future__ import annotations
-
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios.scenario import scenario

@@ -1,7 +1,5 @@
 """Scenarios in which a machine cannot safely leave K3s, or return to it."""
 
-from __future__ import annotations
-
 import json
 
 from portkey_migrate.lab.api.fields import amount

@@ -4,8 +4,6 @@ A scenario is applied between two commands. `after`: the state of the app at tha
 must detect it, if that is not `advance`.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from dataclasses import dataclass

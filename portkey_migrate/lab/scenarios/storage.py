@@ -1,7 +1,5 @@
 """Scenarios of claims, volumes, and the databases on them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from typing import Any

@@ -1,7 +1,5 @@
 """Scenarios of the installation of Talos, and of its machines."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Scenarios on the way of a request: addresses, DNS, ingresses and relays."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

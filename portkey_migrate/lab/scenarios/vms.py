@@ -1,7 +1,5 @@
 """Scenarios of Proxmox VE: VMs with their disks, snapshots and devices."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from portkey_migrate.lab.faults import CallHook, add_hook

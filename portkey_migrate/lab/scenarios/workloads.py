@@ -1,7 +1,5 @@
 """Scenarios of an app's Pods and of what they need: images, a namespace and Secrets."""
 
-from __future__ import annotations
-
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make, secret_value, workload_spec
 from portkey_migrate.lab.scenarios.changes import commit_change, patched, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario

@@ -1,7 +1,5 @@
 """Scenarios in which the data of an app could get a second writer."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.lab.api.admission import BINDING

@@ -7,8 +7,6 @@ not know that its clients belong to two Kubernetes clusters.
 Reproduces facts/ceph#watchers, facts/ceph#frozen-writers, facts/ceph#two-writers, facts/ceph#blocklist and facts/simplifications#volumes.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple

@@ -3,8 +3,6 @@
 One that a machine of the home holds is lost when that machine gets another system. Reproduces facts/restic#repositories.
 """
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#nfs-volumes, facts/simplifications#volumes and facts/k3s#local-volumes.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field

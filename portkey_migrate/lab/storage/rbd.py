@@ -7,8 +7,6 @@ Reproduces facts/ceph#exit-codes-and-json, facts/ceph#snapshots-and-rollbacks, f
 facts/simplifications#volumes.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime

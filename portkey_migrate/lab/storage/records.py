@@ -1,17 +1,13 @@
 """Sets of numbered records, stored as sorted intervals: the writes of users, and the content of a volume."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
-from typing import TypeVar
 
 #: Half-open, sorted and disjoint: ((0, 5), (9, 12)) are the records 0-4 and 9-11.
 Records = tuple[tuple[int, int], ...]
-_Bound = TypeVar("_Bound", int, float)  # the number of a record, or a time
 
 
-def union(*sets: Iterable[tuple[_Bound, _Bound]]) -> tuple[tuple[_Bound, _Bound], ...]:
-    out: list[tuple[_Bound, _Bound]] = []
+def union[Bound: (int, float)](*sets: Iterable[tuple[Bound, Bound]]) -> tuple[tuple[Bound, Bound], ...]:
+    out: list[tuple[Bound, Bound]] = []
     for low, high in sorted(one for each in sets for one in each if one[1] > one[0]):
         if out and low <= out[-1][1]:
             out[-1] = (out[-1][0], max(out[-1][1], high))

@@ -7,8 +7,6 @@ Reproduces facts/volsync#success-without-data, facts/volsync#retention, facts/vo
 facts/simplifications#backups.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Reproduces facts/ceph#one-image-two-clusters, facts/kubernetes#nfs-volumes and facts/simplifications#copies-of-volumes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Finds the apps of a real home that do not work in the lab although nothing has moved. That is a gap of the lab, and says nothing about the home."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.lab.app_facts import APP, Facts

@@ -3,8 +3,6 @@
 Reproduces facts/kubernetes#jobs-on-a-schedule.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds harm to data: lost writes, two writers, incomplete backups and erased disks."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import combinations, product
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ It contains spec and status of every object of both clusters, without uids, vers
 names (of a Pod, its address, our key) are replaced by fixed names. The ledger and the data of volumes are left out.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

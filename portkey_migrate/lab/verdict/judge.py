@@ -1,7 +1,5 @@
 """Judges a run by what users saw and by the API calls that the lab recorded, never by what `migrate` reports."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping
 from typing import Any

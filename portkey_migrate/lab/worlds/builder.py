@@ -1,7 +1,5 @@
 """Builds a simulation from a world's file: clusters, objects, controllers and users. Then it runs until everything is stable."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 from collections.abc import Iterator, Mapping

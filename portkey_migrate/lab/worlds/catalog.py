@@ -7,8 +7,6 @@ have the fields that `home_manifests.py` lists.
 `migrate init` writes such a file too. Its `simplified` and `not-simulated` say how it differs from the real home; they change nothing here.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Collection, Mapping
 from functools import cache

@@ -4,8 +4,6 @@ Reproduces facts/argo-cd#self-heal, facts/simplifications#argo-cd, facts/volsync
 facts/kubernetes#claims-of-a-statefulset.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Builds the machines of a world: Proxmox hosts with their VMs, and what is installed on each disk."""
 
-from __future__ import annotations
-
 import hashlib
 import uuid
 from collections.abc import Mapping

@@ -11,8 +11,6 @@ A volume with `folder` is a hostPath without a claim. `node` is the machine of K
 Reproduces facts/traefik#entry-points and facts/simplifications#workloads.
 """
 
-from __future__ import annotations
-
 import copy
 
 from portkey_migrate.lab.app_facts import Facts

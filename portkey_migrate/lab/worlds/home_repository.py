@@ -3,8 +3,6 @@
 Reproduces facts/flux#suspending and facts/simplifications#flux.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from portkey_migrate.lab.app_facts import Facts

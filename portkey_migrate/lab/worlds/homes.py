@@ -7,8 +7,6 @@ Reproduces facts/k3s#what-k3s-brings-along, facts/k3s#local-volumes, facts/traef
 facts/talos#pod-security, facts/simplifications#platform-components, facts/platform-components#helm and facts/simplifications#workloads.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Callable, Iterable

@@ -3,8 +3,6 @@
 The controllers of these components act on K3s without them, but on Talos only with a copy or an installation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.lab.app_facts import Facts

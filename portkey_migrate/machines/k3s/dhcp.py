@@ -1,7 +1,5 @@
 """Finds the DHCP servers that a conversion stops. The ISO and a new card get their address from one (facts/k3s#dhcp-servers)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import chain, takewhile

@@ -1,7 +1,5 @@
 """The disks with K3s, which converted VMs keep until a task destroys them."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context

@@ -1,7 +1,5 @@
 """Checks of K3s' etcd, which loses members when its servers become Talos nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -4,8 +4,6 @@ Before anything on a machine stops, checks see that it can leave K3s, start Talo
 that stops all apps runs them for every machine of the plan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial, wraps
 from ipaddress import ip_address

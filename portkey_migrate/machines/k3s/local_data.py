@@ -1,7 +1,5 @@
 """Checks that nothing is lost when a machine leaves K3s, or when K3s ends with its last server."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Names what runs on a node beside K3s, and finds the Services and DNS settings that lead there. Talos replaces the whole system of the node."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 from functools import partial

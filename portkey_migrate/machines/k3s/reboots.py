@@ -3,8 +3,6 @@
 While etcd has two members, one reboot stops K3s.
 """
 
-from __future__ import annotations
-
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, UPDATE_TIMERS, is_kured
 from portkey_migrate.core.items import Recipe, undo

@@ -1,7 +1,5 @@
 """Checks that no route of K3s has users who would lose it when K3s ends or gives its address away."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Gives Talos the virtual address that the API server of K3s had (facts/talos#a-second-virtual-address)."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.model import Change, Ref, value_at

@@ -1,7 +1,5 @@
 """What Proxmox must have and allow before the machines under the nodes are converted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ K3s keeps its own, because the firmware deletes the entry of a disk that is miss
 signed with Microsoft's.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from portkey_migrate.core.cluster.context import Context

@@ -1,7 +1,5 @@
 """The steps that restore the VMs of K3s from their snapshots (facts/proxmox#rollbacks). They have no undo."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix

@@ -3,8 +3,6 @@
 The nodes' own disks can be restored from them, but not the data of apps in Ceph and on NFS (facts/proxmox#snapshots).
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

@@ -3,8 +3,6 @@
 Each step changes the configuration once. All steps are undone in the reverse order, so that the VM gets its old configuration and its K3s disk back.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

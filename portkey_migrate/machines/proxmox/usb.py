@@ -4,8 +4,6 @@ A VM with a resource mapping does not start while its host lacks the device (fac
 the operator unplugs the device, and gets it only after the device is plugged in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from portkey_migrate.core.checks import check

@@ -3,8 +3,6 @@
 Talos counts as installed on that card, so no installer runs that would correct its version or its extensions.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

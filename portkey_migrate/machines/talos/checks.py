@@ -1,7 +1,5 @@
 """Checks of the machines that run Talos, of their etcd, and of what `migrate` needs to install them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial, wraps

@@ -1,7 +1,5 @@
 """Values that the owner corrects in the plan after Talos was installed with them."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, replace
 from typing import ClassVar, NamedTuple
 

@@ -3,8 +3,6 @@
 After the bootstrap, the new cluster knows the machines. Before it, only the plan and the journal do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The disk with Talos: whether it has room for the data, and whether a rollback may destroy it."""
 
-from __future__ import annotations
-
 import math
 import shlex
 from collections.abc import Iterable, Iterator, Mapping

@@ -3,8 +3,6 @@
 For a task, they check every machine of the plan that is still a node of K3s.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial, wraps

@@ -3,8 +3,6 @@
 The messages name no address, so that machines with the same obstacle share one sentence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 

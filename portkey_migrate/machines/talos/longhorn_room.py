@@ -1,7 +1,5 @@
 """The disks that Longhorn has or gets on Talos, and the claims that need room on them (facts/longhorn#room-for-replicas)."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Compares the flags and the taints of K3s' machines with what their files for Talos say."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 They are made from the `Setup` that the journal has recorded, and not from the plan, which can have changed since.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tries from a machine, while it still runs K3s, what Talos will need there: the gateway, the name server and a time server."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial

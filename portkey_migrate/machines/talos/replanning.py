@@ -8,8 +8,6 @@
 | `disk` or `storage` of a VM               | refused once its new disk exists                       |
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 A failed installation, a power cut or a wrong boot order can take Talos away at any time (facts/talos#a-failed-installation).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from enum import Enum
 
@@ -54,7 +52,7 @@ def old_system(context: Context, node: Node) -> Hardware | None:
         return None
     try:
         return hardware.read(context, f"{node.name}@{address_of(context, node)}")
-    except (Unreachable, Usage, Blocked):
+    except Unreachable, Usage, Blocked:
         return None
 
 

@@ -3,8 +3,6 @@
 Nothing here can be undone by an opposite call: a machine leaves Talos when its disk is removed, and the secrets stay as long as a machine has them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace

@@ -1,7 +1,5 @@
 """Compares the VLANs that a node gets on Talos with those that Cilium lets through (facts/cilium#vlans)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -11,8 +11,6 @@ that wait, once for each run of a container, and a command that continues after 
 | after a drain or a commit | a warning with the command, because no rollback would help |
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -205,5 +203,5 @@ class _Wait:
     def _still_waits(self, pod: _WaitingPod) -> bool:
         try:
             return pod in self._waiting_pods()
-        except (Unreachable, NotServed):
+        except Unreachable, NotServed:
             return True

@@ -1,7 +1,5 @@
 """The steps after which a Pod can need a person (`after-start` in the plan), and the Pods to watch at each of them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Keeps Pods away from machines for which their images are not built. The scheduler does not look at images."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple

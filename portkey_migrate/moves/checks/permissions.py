@@ -1,7 +1,5 @@
 """The permissions that a move needs on both clusters. `permissions-suffice` checks them, and `migrate roles` prints them as roles."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, product
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Checks of what must be committed before any app moves. They are about whole clusters. A check that fails prints the lines to commit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 

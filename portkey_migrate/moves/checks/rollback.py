@@ -1,7 +1,5 @@
 """Checks whether a rollback is currently possible."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY_FIELD, of_app

@@ -1,7 +1,5 @@
 """Whether the plan can finish: each of its apps can move, and everything else on K3s is accounted for."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """Pins the two clusters of a migration: the operator confirms them once, and every later command compares them with the journal."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast

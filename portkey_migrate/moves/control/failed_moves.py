@@ -1,7 +1,5 @@
 """The errors with which a failed transition ends: refused (exit 3), rolled back (6) or parked (7). `transitions.py` chooses among them."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.platform.installation import COMPARISON
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import (  # fmt: skip

@@ -4,8 +4,6 @@ Items are moved in the plan's order, those of an inner list in parallel. The com
 On a terminal, one command does several such parts: the outcome of each says whether the next one follows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

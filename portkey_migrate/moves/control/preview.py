@@ -1,7 +1,5 @@
 """Computes what `migrate plan APP` shows: every step that would run, with its undo. It only reads."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 

@@ -4,8 +4,6 @@ A rollback that fails before the app has started with its new directories is giv
 parked, and holds up no other app. The operator then repeats it, returns to the old files, or gives it up with `migrate advance`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NoReturn

@@ -9,8 +9,6 @@ This concerns warnings of a condition that lasts: those of entry checks, and not
 A check inside a recipe can say what the next question is about, so its warning is left out only if an entry check has said the same.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

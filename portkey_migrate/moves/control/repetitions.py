@@ -3,8 +3,6 @@
 A resumed transition keeps its rows and their values. That would be a dead end if a machine has lost its configuration, or if a value was wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

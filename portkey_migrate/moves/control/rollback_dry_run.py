@@ -1,7 +1,5 @@
 """What `migrate rollback --dry-run` finds: it chooses the trigger and runs its guards as the real rollback does, and stops at the first question."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace

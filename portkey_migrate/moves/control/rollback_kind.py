@@ -11,8 +11,6 @@ A waiver is an option such as `--talos-is-off`, with which the operator gives so
     none of these                                              NEW        `Rollback` checks, asks and begins
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ It chooses the triggers (`triggers/`), so that a repeated command continues wher
 transition is refused, is rolled back automatically, or is parked for the operator. `failed_moves.py` has the errors for these three ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ A transition before the installation takes the new record along. The installatio
 that names the new disk.
 """
 
-from __future__ import annotations
-
 from itertools import chain
 
 from portkey_migrate.core.errors import Blocked

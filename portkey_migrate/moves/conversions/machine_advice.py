@@ -1,7 +1,5 @@
 """A task, or an app of one evening, can fail because of a machine. Its error would then only say that the new cluster does not answer."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from portkey_migrate.core.cluster.context import Context

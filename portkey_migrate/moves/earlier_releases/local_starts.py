@@ -1,7 +1,5 @@
 """The rollback that a release up to 1ea84a22 has stored starts its app as K3s defines it, which can need a registry."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from portkey_migrate.apps.workloads.local_starts import UseLocalImages

@@ -1,7 +1,5 @@
 """Where the recipes of a move with a namespace fence have more quotas than those of today (`AppInventory.has_namespace_fence`)."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from portkey_migrate.apps.fence import open_fence

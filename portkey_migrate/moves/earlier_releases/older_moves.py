@@ -1,7 +1,5 @@
 """Completes the upgrade of a journal: the moves that an older format recorded get the rollback recipes of this version."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import App
 from portkey_migrate.journal.rows import Subject

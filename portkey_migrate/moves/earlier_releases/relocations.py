@@ -1,7 +1,5 @@
 """Reads an unfinished rollback of a relocation by release 0.4.0, which has copied the files back over the old ones. A new rollback replaces it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from portkey_migrate.core.items import Undo

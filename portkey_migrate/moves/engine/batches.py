@@ -3,8 +3,6 @@
 For example, a web server gets ready only when its database runs. So both are started at the first of their rows, and each row then waits for its own.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from functools import partial

@@ -1,7 +1,5 @@
 """What every trigger with steps uses to act: it runs the recorded rows, and keeps the rollback runbook current."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace

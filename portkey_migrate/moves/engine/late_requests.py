@@ -1,7 +1,5 @@
 """Requests without a reply, which may land after a read has not found their change. The sender and the runner ask before they rely on a read."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 

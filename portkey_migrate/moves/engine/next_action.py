@@ -17,8 +17,6 @@ A late request concerns an undo. Say that "scale to 0" got no reply, and the rol
 land, and stop the app after the rollback has ended. It names the version of the object, so any other write makes the API server refuse it.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Literal, NamedTuple
 

@@ -3,8 +3,6 @@
 The outage limit, `migrate status` and the refusal to move another app all rest on these two times.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime

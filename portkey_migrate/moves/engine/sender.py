@@ -4,8 +4,6 @@ This is the crash guarantee. The journal has the change, its undo, the attempt a
 After a crash, the next command therefore knows what may have happened. `make test-lab SUITE=crash` kills the tool at every commit and every send.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial

@@ -3,8 +3,6 @@
 A row is an item of the recipe as the journal has it: a step, an undo, a check or a question. Steps and undos go on to `batches.py` and `sender.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial

@@ -1,7 +1,5 @@
 """Sends the objects and Pods that Talos will get to the API server of K3s, as dry runs (facts/kubernetes#dry-runs)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.copies.copying import CopyObject

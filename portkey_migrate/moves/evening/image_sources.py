@@ -1,7 +1,5 @@
 """Finds the images whose only source ends with K3s: the disk of a node, or a registry that runs there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
 from typing import Any

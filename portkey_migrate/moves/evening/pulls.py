@@ -1,7 +1,5 @@
 """Lets a kubelet of K3s ask the registries for the images of an app. Only it has the mirrors, logins and certificates that a pull uses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.apps.pods.helper_pods import placed

@@ -1,7 +1,5 @@
 """Finds everything that `migrate finish` changes: in both clusters, in Ceph, in Proxmox and on the machines of Talos."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """Says in the owner's terms what `migrate finish` takes away, and what has stayed on K3s. Relays, fences and other helpers are no loss."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.core.cluster.context import Context

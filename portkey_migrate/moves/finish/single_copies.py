@@ -1,7 +1,5 @@
 """What one failed disk could destroy once K3s is gone. `migrate finish` warns of each, in its question and in the closing report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.core.cluster.context import Context

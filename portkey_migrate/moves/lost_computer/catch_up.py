@@ -7,8 +7,6 @@ The result is a journal that a kill could have left, so the usual commands go on
 3. That rollback copies data back only if Talos has the newest (`Sides`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

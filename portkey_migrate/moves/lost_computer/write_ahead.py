@@ -4,8 +4,6 @@ No step is sent before a copy has either its attempt, or a forecast of exactly i
 clusters (`catch_up.py`): the steps in the downtime of one app, whose forecast is stored when the operator confirms it, and rollbacks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -100,7 +98,7 @@ def _expected(step: Step, context: Context, earlier: Mapping[Ref, list[Change]])
         undo = () if change.is_noop else step.rollback(change, context)
     except Unreachable:
         raise
-    except (MigrateError, LookupError, TypeError, ValueError, StopIteration):  # a step may rely on the steps before it
+    except MigrateError, LookupError, TypeError, ValueError, StopIteration:  # a step may rely on the steps before it
         return None
     # An object does not show a step that gives it values which it has now, or has after any of the steps before.
     changes = earlier.get(ref, [])

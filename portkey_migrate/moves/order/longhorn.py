@@ -1,7 +1,5 @@
 """The replicas of Longhorn on both clusters at one point of a plan."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

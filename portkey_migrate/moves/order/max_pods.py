@@ -1,7 +1,5 @@
 """How many Pods a machine takes. Each needs an address from the Pod network of its node (facts/kubernetes#pods-that-do-not-fit)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """What the machines offer on both clusters, and what the apps and the platform need. The functions here are pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

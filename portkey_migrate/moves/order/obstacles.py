@@ -1,7 +1,5 @@
 """Why an order cannot go on, and the changes with which its owner can let it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from enum import Enum, auto

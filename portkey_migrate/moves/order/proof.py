@@ -1,7 +1,5 @@
 """Follows the phases of a plan to their end, whoever has written them, and names the first point at which they cannot go on."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The cause that each remedy removes, and its lines to paste. Their number does not depend on that of the apps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Kubernetes moves no running Pod to a new machine, so each Pod stays where it was placed.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """What the engine asks the operator: whether a command of the plan may run, and whether a downtime may begin."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Container, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Which apps the plan tries before their downtime, and what a question and `migrate plan` say about that."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.findings import accepts, judged
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Plan

@@ -1,7 +1,5 @@
 """What later moves would refuse, and whether that stops the plan now. Each check says with `settled_by` whether its refusal lasts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The checks of `migrate preflight` for the whole plan: those of K3s, of each app and of each node, and the commits for which tasks wait."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The turn of a subject in the plan: which items come before it, and what they can settle (docs/reference/plan.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The one walk over the arrows: it runs the checks of a subject's next move, without making that move."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import takewhile
 

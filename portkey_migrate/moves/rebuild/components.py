@@ -1,7 +1,5 @@
 """The objects of the copied platform that a rebuild takes from a saved copy. Git brings the others, once its engine runs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple

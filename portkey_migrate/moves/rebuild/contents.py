@@ -1,7 +1,5 @@
 """Sorts the objects of Talos by where a rebuild gets them from: Git, a file that `migrate` writes, a copy that the owner saves, or elsewhere."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 No root deploys these files. It would create a namespace or a moved address again that a rollback has removed.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path

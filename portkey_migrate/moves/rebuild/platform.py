@@ -1,7 +1,5 @@
 """Turns the commands with which the plan has installed the platform into ones that need neither `migrate` nor K3s."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Mapping, Sequence

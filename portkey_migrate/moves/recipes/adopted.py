@@ -3,8 +3,6 @@
 Its data is the operator's business in both directions. So its rollback only removes these again, after the operator has stopped it on Talos.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.apps.fence import close_fence, prepare_fence

@@ -4,8 +4,6 @@ Each app stops on K3s, and its data is exported. Then it waits in `transferred` 
 with the machines, so it finds K3s as it was stopped.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from portkey_migrate.apps.fence import Fence, close_fence, objects_of_fence, open_fence, prepare_fence

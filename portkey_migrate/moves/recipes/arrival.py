@@ -1,7 +1,5 @@
 """The items with which an app arrives as it ran: with its images and its scheduled runs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

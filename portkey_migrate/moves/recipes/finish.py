@@ -1,7 +1,5 @@
 """The steps of `migrate finish`. No plan names this task: the command adds it to the journal."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from portkey_migrate.apps.objects.temporary import RemoveTemporary

@@ -1,7 +1,5 @@
 """Removes, at the end of a migration, what is no single object of Talos: objects of K3s, namespaces of stand-ins, kept files and RBD snapshots."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 

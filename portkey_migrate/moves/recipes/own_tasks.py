@@ -1,7 +1,5 @@
 """The operator's own tasks: `ask` needs their answer, `check` needs a check to pass, and `run` runs their commands."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.platform.charts import passwords
 from portkey_migrate.apps.platform.installation import RunCommands
 from portkey_migrate.core.items import Check, Question, Recipe, Undo

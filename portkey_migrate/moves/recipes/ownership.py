@@ -1,7 +1,5 @@
 """The items with which the objects of an app belong to their deployer again: on Talos after a move, and on K3s after a rollback."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.gitops.flux.steps import return_to_flux
 from portkey_migrate.apps.objects.ownership import IN_ARGO_CD, NOBODY, RecordManagers, ReturnFields
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX

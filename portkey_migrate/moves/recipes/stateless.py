@@ -3,8 +3,6 @@
 Its CronJobs are handed over last, in both directions, and are never active on both clusters.
 """
 
-from __future__ import annotations
-
 from portkey_migrate.apps.fence import open_fence, release_fence
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.workloads.scaling import scale

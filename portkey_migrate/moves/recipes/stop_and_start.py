@@ -4,8 +4,6 @@ Connections wait from the stop on the source until traffic is routed to the targ
 above it. Items that an app does not need, such as those for backups or an Ingress, are left out.
 """
 
-from __future__ import annotations
-
 from portkey_migrate.apps.fence import close_fence, open_fence, prepare_closed_fence, prepare_fence, release_fence
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.namespace import MakeNamespace, delete_namespace

@@ -1,7 +1,5 @@
 """What the journal says about the copies back of an app: whether Talos has writes that K3s lacks, and how a rollback goes on without a copy."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Decides which states a rollback goes through, and turns recorded steps into its rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """The items of a recipe as the rows of the journal store them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

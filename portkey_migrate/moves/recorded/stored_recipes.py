@@ -4,12 +4,10 @@ For each state to which the subject can return, it has the items of the rollback
 A recorded undo that is in neither list would be lost, and `undos.py` refuses that rollback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, fields, replace
 from functools import cached_property, lru_cache
-from typing import Any
+from typing import Any, get_origin
 
 from portkey_migrate.core.items import Item, Recipe, Undo
 from portkey_migrate.core.model import Entry, Inventory, stored_values
@@ -21,7 +19,7 @@ from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.traffic.stand_ins.steps import is_stand_in
 
 #: The fields of a method that are data. A rollback reads its checks, texts and estimates from them.
-_SETTINGS = tuple(field.name for field in fields(Method) if not str(field.type).startswith("Callable"))
+_SETTINGS = tuple(field.name for field in fields(Method) if get_origin(field.type) is not Callable)
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """What a rollback does about the changes since the move (`comparison.py`): it carries settings back, and names the rest before it asks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import astuple, dataclass, replace

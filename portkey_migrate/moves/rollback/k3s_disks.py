@@ -1,7 +1,5 @@
 """Whether a machine can still return to K3s after Talos was told to overwrite its disk. Only the old system can prove that, by starting."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from itertools import takewhile

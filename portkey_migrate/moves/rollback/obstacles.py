@@ -1,7 +1,5 @@
 """Finds, while an app still serves on Talos, what would stop its rollback in the downtime or give its data a second writer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from http import HTTPStatus

@@ -3,8 +3,6 @@
 For an app, the question says what was written since the switchover (`written.py`) and how long users will be down.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from portkey_migrate.apps.after_start.check import needs_you

@@ -8,14 +8,12 @@
 Such a relocation can be given up, which ends it where it is. So the recipe is made for each rollback, and none is stored with the task.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import chain, dropwhile
 from typing import NamedTuple
 
-from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model import Ref
@@ -57,18 +55,18 @@ class BegunRelocations:
     subjects: Subjects
     subject: Subject
 
-    @computed_once
+    @cached_property
     def _moves(self) -> list[Transition]:
         moves = [move for move in self.subjects.journal.transitions(self.subject.id) if move.outcome != "blocked"]
         first = transitions_to_undo(moves, TODO, STATES)[-1]
         return [move for move in moves if move.id >= first.id]
 
-    @computed_once
+    @cached_property
     def all(self) -> list[Relocation]:
         found = (kinds.by_name(self.subject.kind).restore(move.found) for move in self._moves)
         return list({one.own_name: one for one in found if isinstance(one, Relocation)}.values())
 
-    @computed_once
+    @cached_property
     def context(self) -> Context:
         """With the first relocation."""
         context = self.subjects.context(self.subject, self._moves[0])
@@ -100,7 +98,7 @@ class BegunRelocations:
 
     # ---- how far they have come ----
 
-    @computed_once
+    @cached_property
     def has_nothing_to_do(self) -> bool:
         return not self.first.volumes or (self.first.side == "target" and target_has_ended(self.context))
 

@@ -1,7 +1,5 @@
 """Writes the rollback runbook: the commands with which an operator can roll an app back without `migrate`, in the order that `migrate` uses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, cast

@@ -3,8 +3,6 @@
 `runbook_script.sh` is the same for all apps. The lines before it name the clusters, and the Pods and claims of one app.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The reply to a POST contains the uid. If the reply was lost, or if Argo CD creat
 records its uid. Any other object of the same name belongs to someone else.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace

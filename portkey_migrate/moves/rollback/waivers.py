@@ -4,8 +4,6 @@ With `--keep-in-volume`, a rollback goes without a claim for those older files.
 The operator is told what that means before anything changes, and types the name of the plan. The journal records it as the reason of the rollback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus

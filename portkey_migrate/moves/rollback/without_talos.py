@@ -1,7 +1,5 @@
 """The rows of a rollback for which Talos does not answer: for now, or for ever."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING

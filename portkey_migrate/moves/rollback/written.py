@@ -3,8 +3,6 @@
 What cannot be measured is named, and never counted as 0. No failure here prevents a rollback or a move.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The state machine of an app."""
 
-from __future__ import annotations
-
 from portkey_migrate.moves.state_machines.lifecycle import PLAN_ALLOWS_IT, ROLLBACK_CAN_END, Lifecycle, advance, back, jump, stay
 from portkey_migrate.moves.state_machines.triggers import ABORT, ADOPT, COMPLETE, CONTINUE, FINISH, FORGET, RESOLVE, ROLLBACK, WAIVE
 

@@ -6,8 +6,6 @@ is the truth about the state: the engine builds a model from it for one trigger,
 Only this module imports the library. A machine is not bound to its models, because 10,000 bound machines take 4.3 s to create.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, partial
 from itertools import pairwise

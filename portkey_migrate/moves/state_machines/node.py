@@ -1,7 +1,5 @@
 """The state machines of a node: one that is converted while K3s runs, one that is converted while everything is stopped, and a new one."""
 
-from __future__ import annotations
-
 from portkey_migrate.moves.state_machines.lifecycle import PLAN_ALLOWS_IT, ROLLBACK_CAN_END, Arrow, Lifecycle, advance, back, repeat, stay
 from portkey_migrate.moves.state_machines.triggers import ABORT, RESOLVE, ROLLBACK
 

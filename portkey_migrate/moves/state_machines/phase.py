@@ -1,7 +1,5 @@
 """The state machine of a phase."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, advance, back

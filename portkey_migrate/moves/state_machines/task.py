@@ -1,7 +1,5 @@
 """The state machine of a task. Its checks are in its recipe, because each task has other ones."""
 
-from __future__ import annotations
-
 from portkey_migrate.moves.state_machines.lifecycle import PLAN_ALLOWS_IT, ROLLBACK_CAN_END, Lifecycle, advance, back, jump, repeat, stay
 from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, FINISH, GIVE_UP, RESET, RESOLVE, ROLLBACK, WAIVE
 

@@ -1,7 +1,5 @@
 """The triggers other than `advance`. docs/reference/state-machines.md says what fires each."""
 
-from __future__ import annotations
-
 from typing import Final
 
 ROLLBACK: Final = "rollback"

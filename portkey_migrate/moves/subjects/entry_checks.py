@@ -1,7 +1,5 @@
 """Runs checks outside of a recipe: the entry checks on the arrow of a transition, and those of `preflight` and `guard`."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Mapping, Sequence
 from datetime import datetime

@@ -5,8 +5,6 @@ also an empty one, until its rollback has passed the undo of that step. Stand-in
 transition until its rollback to the first state begins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field

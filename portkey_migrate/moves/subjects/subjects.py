@@ -1,7 +1,5 @@
 """Answers questions about a subject from the plan, the journal and the connected systems."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime

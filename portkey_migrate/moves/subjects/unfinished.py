@@ -4,8 +4,6 @@ They are completed before new moves begin, apps that are down first. Only one co
 longer.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Repeats a check until it no longer returns `not-yet`, or until a timeout. A check itself never waits."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Names the addresses that the Pods of a trial have tried to reach."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from portkey_migrate.core.cluster.context import Context

@@ -1,7 +1,5 @@
 """Reads what the trial of an app consists of, from the objects that Talos has got or will get. It changes nothing."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence

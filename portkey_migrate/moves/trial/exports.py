@@ -1,7 +1,5 @@
 """The volumes of a trial on K3s. Each is exported and restored with restic, as in the downtime, but into a throwaway claim."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 

@@ -1,7 +1,5 @@
 """What cuts a trial off, and the addresses with which its probe proves that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The Pods of a trial that runs on K3s, beside the live app, because Talos exists only after K3s has stopped."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import replace
 from typing import Any

@@ -3,8 +3,6 @@
 They have no workload. So a refusal reaches `migrate` itself, and no controller brings a Pod back while the trial is removed.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The order of a trial. It is a task that no plan names: `done` while it runs, and rolled back to remove it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import Enum, auto
 

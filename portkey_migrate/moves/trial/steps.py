@@ -1,7 +1,5 @@
 """The steps that build a trial in its namespace, watch it, and remove it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, field, replace
 from datetime import datetime

@@ -11,8 +11,6 @@
 | does not work, and lacks nothing | failed |
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from http import HTTPStatus

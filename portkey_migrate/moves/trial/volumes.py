@@ -1,7 +1,5 @@
 """The throwaway copies of a trial: which volumes get one, their claims, and the steps that fill and delete them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 from typing import Any

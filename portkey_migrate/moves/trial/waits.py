@@ -1,7 +1,5 @@
 """Ends the waits for Pods of a trial that never report or never end. Neither says anything about the app."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from portkey_migrate.apps.pods.helper_pods import PATIENCE

@@ -1,7 +1,5 @@
 """What the trials on K3s mean for the downtime of all apps. Only `migrate try` starts one, because it shares its machine with the live apps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from portkey_migrate.core.errors import Blocked

@@ -9,8 +9,6 @@
 By default, the move is then refused if the latest verdict is a failure. So a trial that cannot run does not undo one that has failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Removes the trial that a move has only stopped, at the end of the command after which its app rests again."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
@@ -18,7 +16,7 @@ def removing_afterwards(execution: Execution, id_: str, remove: Callable[[str], 
     """Encloses a command on any subject. After an error that needs the operator or a cluster, the removal is left to the next command."""
     try:
         yield
-    except (Refused, RolledBack, Usage):
+    except Refused, RolledBack, Usage:
         _remove_if_due(execution, id_, remove)
         raise
     _remove_if_due(execution, id_, remove)

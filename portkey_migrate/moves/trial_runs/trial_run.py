@@ -1,7 +1,5 @@
 """Runs one trial of a prepared app, for `migrate try` and for a move. The journal gets its verdict, or the reason why it could not run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, NoReturn
@@ -63,7 +61,7 @@ class TrialRun:
             return False
         try:
             read_outline(self._context_for_a_trial(), namespace_of(self.app), COPY_LIMIT)
-        except (Refused, Unreachable):
+        except Refused, Unreachable:
             return False
         return True
 

@@ -1,13 +1,10 @@
 """The triggers that roll an app, a node or a task back. They differ in their guards and in the rows that they record."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cached_property, partial
 from typing import ClassVar, NoReturn
 
-from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable
 from portkey_migrate.core.hints import Hint, arguments
@@ -160,11 +157,11 @@ class Rollback(_Back):
     def k3s_disk_is_whole(self) -> None:
         prove_k3s_disk(self.subjects, self.subject, self.execution.say, f"migrate rollback {arguments(self.subject.id)}")
 
-    @computed_once
+    @cached_property
     def _context(self) -> Context:
         return self.subjects.context(self.subject)
 
-    @computed_once
+    @cached_property
     def _needs(self) -> RollbackNeeds | None:
         """None if the rollback changes nothing on Talos that it could lack."""
         needs = self.execution.rollback_needs(self.subject) if self.life.prepared else None

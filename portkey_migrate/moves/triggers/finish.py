@@ -1,7 +1,5 @@
 """The triggers of `migrate finish`: the task that removes everything temporary, and then the last state of each app."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 

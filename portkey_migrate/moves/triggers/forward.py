@@ -1,17 +1,14 @@
 """The triggers that move an app, a node or a task forward: `advance`, and `resume` for an interrupted transition."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
-from functools import partial
+from functools import cached_property, partial
 from itertools import takewhile
 from typing import NoReturn
 
 from portkey_migrate.core import items
 from portkey_migrate.core.checks import CheckDefinition
-from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, OutsideWindow, Refused, Unreachable
 from portkey_migrate.core.hints import arguments
@@ -49,7 +46,7 @@ class _Forward(Model):
         self.subjects = self.execution.subjects
         self.method = self.subjects.method(self.subject)
 
-    @computed_once
+    @cached_property
     def context(self) -> Context:
         """Connects to the clusters, so no rule of the plan uses it."""
         context = self.subjects.context(self.subject)
@@ -66,7 +63,7 @@ class _Forward(Model):
     def applicable_checks(self) -> list[CheckDefinition]:
         return kinds.entry_checks(self.method, self.life, self.dest, self.context)
 
-    @computed_once
+    @cached_property
     def _checks(self) -> tuple[dict[str, CheckDefinition], datetime]:
         """The checks by id, and the timestamp that they share. They reuse the LIST results of each other and of the discovery before them."""
         return {check.id: check for check in self.applicable_checks()}, self.context.now()
@@ -124,7 +121,7 @@ class Advance(_Forward):
     trigger = ADVANCE
     goal: str  # the state at which the command stops
 
-    @computed_once
+    @cached_property
     def _recipe(self) -> items.Recipe:
         return self.method.forward(self.subjects.entry(self.subject), self.context.subject_inventory)
 

@@ -4,8 +4,6 @@ The guards run first: the first refusal names the others, and a guard that is le
 To follow a move from here, open these three in `forward.py` or `back.py`; `act` calls `Execution.run`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import ClassVar

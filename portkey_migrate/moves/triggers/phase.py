@@ -1,7 +1,5 @@
 """The triggers of a phase. Its items have their own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The task of `migrate refresh`. No plan names it, and each run reads anew what is out of date."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from portkey_migrate.core.errors import Refused

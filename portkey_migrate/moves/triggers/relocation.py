@@ -1,11 +1,9 @@
 """The triggers that roll a relocation back, or give its rollback up. `moves/rollback/relocations.py` has their rows."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 
-from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.errors import Blocked, Refused
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Inventory
@@ -57,7 +55,7 @@ class ReturnVolumes(_OfRelocation):
     is_agreed: bool = False  # it replaces a rollback that the operator has confirmed
     _statements: list[str] = field(init=False, default_factory=list)
 
-    @computed_once
+    @cached_property
     def way(self) -> Way:
         return self.begun.back(to_old_files=self.to_old_files)
 

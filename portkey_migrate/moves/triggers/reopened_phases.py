@@ -1,7 +1,5 @@
 """What a rollback resets beside its subject: its phase is open again, so that `advance` does not go on without it."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.events import EventHandler
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PHASE, SOAKING

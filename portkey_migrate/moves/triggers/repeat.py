@@ -1,11 +1,9 @@
 """The trigger `repeat`: a new transition for work that has not held, or whose values the owner has corrected (`moves/control/repetitions.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cached_property
 
-from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.items import Item, Recipe
 from portkey_migrate.moves.state_machines.lifecycle import REPEAT
 from portkey_migrate.moves.triggers.forward import Advance
@@ -19,7 +17,7 @@ class Repeat(Advance):
     items: Sequence[Item]
     why: str
 
-    @computed_once
+    @cached_property
     def _recipe(self) -> Recipe:
         return {self.dest: self.items}
 

@@ -3,8 +3,6 @@
 A restore can put a subject into any state that it had before, whatever its arrows allow. So each of these triggers brings its own arrow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime

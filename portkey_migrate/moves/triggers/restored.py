@@ -1,7 +1,5 @@
 """The triggers with which a restored journal records what the lost computer has done. They send nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

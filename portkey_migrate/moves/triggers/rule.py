@@ -1,14 +1,11 @@
 """How a trigger declares a rule: a guard that the engine decides, mostly from the plan and the journal."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 #: A method of a trigger's model. It raises an error to refuse.
 Body = Callable[[Any], None]
-_Body = TypeVar("_Body", bound=Body)
 _MARK = "declared_rule"
 
 
@@ -21,7 +18,7 @@ class Rule:
     only_if_clear: bool = False  # it connects to the clusters or asks the operator, so it is left out after another rule has refused
     asks: bool = False  # it is about a question to the operator, and not about the subject
 
-    def __call__(self, body: _Body) -> _Body:
+    def __call__[B: Body](self, body: B) -> B:
         setattr(body, _MARK, self)
         return body
 

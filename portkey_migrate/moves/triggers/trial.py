@@ -1,7 +1,5 @@
 """The triggers of a trial, and that of a move which begins with one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

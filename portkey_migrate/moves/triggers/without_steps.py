@@ -1,12 +1,10 @@
 """The triggers that only write to the journal: they send no request, so they have no rollback to record."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, field, replace
+from functools import cached_property
 from typing import TYPE_CHECKING, Literal
 
-from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.hints import arguments
@@ -108,11 +106,11 @@ class Adopt(_ByHand):
     trigger = ADOPT
     _records: list[CheckRecord] = field(init=False, default_factory=list)
 
-    @computed_once
+    @cached_property
     def _adopted(self) -> Subject:
         return replace(self.subject, method=ADOPTED)
 
-    @computed_once
+    @cached_property
     def _context(self) -> Context:
         context = self.subjects.context(self._adopted)
         context.subject_inventory = context.migration.discover()
@@ -144,7 +142,7 @@ class Adopt(_ByHand):
         question = " ".join((facts, *warnings, *losses, "Record the move?"))
         ask(self.subjects, question, f"migrate adopt {arguments(self.subject.id)}", typed=bool(losses))
 
-    @computed_once
+    @cached_property
     def _latest_passes(self) -> dict[str, Row]:
         """By "namespace/claim": the latest pass to Talos that was begun and not rolled back."""
         recorded = self.subjects.inventory(self.subject)

@@ -1,7 +1,5 @@
 """The changes in Git without which a check will refuse an app. `migrate init` names them, and gives most a task."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Proposes the `connection-wait` of a plan, from the app that takes longest to stop and start on K3s."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from typing import Any

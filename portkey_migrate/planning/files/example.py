@@ -1,7 +1,5 @@
 """The shipped plan, which describes the migration of the cluster portkey, and the same migration in one evening."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Writes the files of a plan: `phases/`, and what its commands apply in `talos/`."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """What `migrate init` asks and says about the folders of nodes. Only the machine knows on which disk a folder is."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The phases of a plan: preparation, Talos, its platform, waves of machines and apps, the end of K3s."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby

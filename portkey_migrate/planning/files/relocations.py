@@ -1,7 +1,5 @@
 """The lines of a plan with which local volumes change their machine: on K3s to free the first one, and on Talos to return."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.core.cluster.names import LOCAL_PATH

@@ -1,7 +1,5 @@
 """Machines that get no Talos. They stay in K3s until its end, so their apps and data move like any others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.core.errors import Refused, Usage

@@ -4,8 +4,6 @@ The objects are the real ones, without anything that could be secret, and on the
 kept. Values of environment variables, arguments and the content of ConfigMaps are not among them, except for the policy of external-dns.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence

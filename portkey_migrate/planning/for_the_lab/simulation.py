@@ -4,8 +4,6 @@ The file has the format of `lab/worlds/*.yaml`. Each app has the objects that di
 simulate is simplified or left out, and the file says so: `simplified` lists sentences, and `not-simulated` has a reason for each subject of the plan.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence

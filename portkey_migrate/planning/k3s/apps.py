@@ -1,7 +1,5 @@
 """Describes each app of the proposed assignment for its entry in the plan: how it is selected, its data, its hosts, and where it can run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 ConfigMaps, environment variables and inline settings can contain secrets. That code writes only names, sizes, addresses and paths.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

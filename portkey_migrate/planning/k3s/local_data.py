@@ -1,7 +1,5 @@
 """The data of apps that is a folder on one machine of K3s, and whether a relocation could take it to another one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

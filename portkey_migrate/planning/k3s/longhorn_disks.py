@@ -1,7 +1,5 @@
 """Which disks Longhorn gets on the machines that `migrate init` plans to convert."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What `migrate init` learns from the machines of K3s themselves. It changes nothing on them, and goes on without one that does not answer."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A machine of K3s, as its Node, Proxmox and the machine itself describe it to `migrate init`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Network

@@ -1,7 +1,5 @@
 """The Pod and Service networks of a new Talos: those of K3s, so that each setting that names them stays right."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 `core/model/known_products.py` describes each, and `inspection/assignment/platform_parts.py` says which objects belong to it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Proposes the method of each app for `migrate init`, with the reason. The volume with the weakest guarantee decides."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Frees a machine for Talos if no order works without that: its volumes go to the other machines of K3s."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What the owner has to change if no order works. A remedy is printed only if the search has needed it, and its order is the one that is written."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 

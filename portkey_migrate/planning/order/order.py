@@ -1,7 +1,5 @@
 """The order that `migrate init` prefers for machines and apps. `moves/order` changes it as far as room and data demand."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

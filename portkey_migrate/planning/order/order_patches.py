@@ -1,7 +1,5 @@
 """The patches for Talos on which the order of `migrate init` relies: more Pods, and labels for machines that stand for others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Finds an order of machines and apps with few soaks in a row. It tries the best few orders at each wave, not all."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

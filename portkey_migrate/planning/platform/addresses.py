@@ -1,7 +1,5 @@
 """The settings of Cilium with which the Services of a home keep their addresses, if everything moves at once."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from portkey_migrate.core.cluster.load_balancer_classes import private_class

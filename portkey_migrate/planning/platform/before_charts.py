@@ -1,7 +1,5 @@
 """The objects of K3s that a chart needs, although the rest of the platform is copied only after the charts."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The charts of a plan, and the commands that install them. Only what Talos needs in another form than K3s comes from a chart."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain
 from typing import Any

@@ -1,7 +1,5 @@
 """What the Cilium of a new Talos needs in one home: the Gateways of K3s, Services for Pods that forward packets, and ports of the nodes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The copy of the platform as `migrate init` foresees it, and the reasons against an object for which it needs the whole plan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """What Talos does not get of the platform of K3s, with the consequence. The plan has these sentences in `doubts`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.apps.platform.custom_dns import COREFILE, edits_of

@@ -1,7 +1,5 @@
 """The tasks and files of a plan that prepare the GitOps engine of Talos."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, in_git, is_automated

@@ -1,7 +1,5 @@
 """Whether Talos gets the certificates that Traefik has ordered, and what its ingress will lack."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectIndex

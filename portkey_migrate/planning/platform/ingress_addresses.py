@@ -1,7 +1,5 @@
 """The addresses of the ingress controllers, and which of them `move-ingress-address` takes to Talos."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from portkey_migrate.core.model.changes import ObjectKey

@@ -1,7 +1,5 @@
 """The tasks that give Talos its platform: the charts of what it needs in another form than K3s, and the copy of all the rest."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple

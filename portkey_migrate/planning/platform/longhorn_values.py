@@ -1,7 +1,5 @@
 """The values with which Longhorn's chart gives Talos the settings that K3s has, wherever they were set (facts/longhorn#settings)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

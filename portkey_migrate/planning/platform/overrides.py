@@ -3,8 +3,6 @@
 No value of K3s is written, except addresses and images.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

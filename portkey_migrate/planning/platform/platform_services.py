@@ -1,7 +1,5 @@
 """The Services through which clients reach a part of the platform, such as the UI of Argo CD. Talos offers them to the same clients."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from portkey_migrate.core.cluster.load_balancer_classes import private_class

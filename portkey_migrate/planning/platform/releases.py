@@ -1,7 +1,5 @@
 """The charts that a plan installs on Talos, each with the name, namespace, version and values that it has on K3s."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ Both clusters then use the same pools. Rook creates, changes and deletes a pool 
 (facts/ceph#pools-of-an-external-ceph). So the plan installs only charts that are known to give Talos no such object.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple

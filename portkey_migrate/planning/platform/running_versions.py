@@ -1,7 +1,5 @@
 """Reads the versions that a cluster runs, and chooses those of Talos from them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.core.cluster.programs import image_name

@@ -1,7 +1,5 @@
 """The pools of addresses that a plan gives to Talos: one for each pool of K3s, in the same network and for the same Services."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address

@@ -1,7 +1,5 @@
 """What differs between two versions of a plan, one line for each value, phase or file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Literal, TypedDict
 

@@ -1,7 +1,5 @@
 """The two plans that can follow an edited one: with the owner's order, or with the proposed one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

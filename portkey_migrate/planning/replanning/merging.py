@@ -1,7 +1,5 @@
 """Merges three versions of a part of a plan: what `migrate init` wrote, what the owner has made of it, and what `init` proposes today."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any

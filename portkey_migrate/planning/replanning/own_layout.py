@@ -1,7 +1,5 @@
 """What an owner has made of the phases that `migrate init` wrote: other names, moved tasks, and comments at apps and nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from difflib import SequenceMatcher

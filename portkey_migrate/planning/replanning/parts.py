@@ -1,7 +1,5 @@
 """A file of a plan as a tree whose parts keep their lines, so that a change of one leaves the comments and the layout of all others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """The files of the phases as lists of rows, which can change their phase with their comments."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

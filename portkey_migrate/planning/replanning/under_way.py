@@ -1,7 +1,5 @@
 """What `migrate init` proposes once apps or machines have moved: entries for new apps, and an order for what has not begun."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

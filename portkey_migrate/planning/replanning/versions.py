@@ -1,7 +1,5 @@
 """The plan in a folder, with what `migrate init` had written and what has begun."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property

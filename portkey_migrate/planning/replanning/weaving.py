@@ -1,7 +1,5 @@
 """Puts the rows of one list of phases into another, each after the rows that it followed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import chain

@@ -1,7 +1,5 @@
 """The patches with which `migrate init` gives Talos the VLANs of the machines and the flags of K3s."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The values of the plan for each machine that gets Talos: read from the machine or from Proxmox, or else a decision."""
 
-from __future__ import annotations
-
 from collections import Counter
 from ipaddress import ip_address
 from typing import Any, NamedTuple

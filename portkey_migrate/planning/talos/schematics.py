@@ -1,7 +1,5 @@
 """The schematics from which the Image Factory builds Talos with the extensions that a home needs (facts/talos#schematics)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from portkey_migrate.core.groups import grouped

@@ -1,7 +1,5 @@
 """Reads the disks, network and time servers of a K3s machine, with programs that Debian, Ubuntu and Fedora have (facts/talos#the-old-system)."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict

@@ -14,8 +14,6 @@ A machine is the namespace of its objects: `metal2@192.168.0.13`.
 | `SnapshotCopy` | a transition's key | created: the snapshot was copied to the operator's machine |
 """
 
-from __future__ import annotations
-
 import base64
 import builtins
 import itertools

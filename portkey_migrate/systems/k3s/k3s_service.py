@@ -3,8 +3,6 @@
 Units, environment files and configuration files can contain the token of the cluster. No error quotes them.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Mapping, Sequence

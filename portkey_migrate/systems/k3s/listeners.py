@@ -1,7 +1,5 @@
 """Asks a node which programs listen in its network, and which containers run outside K3s (facts/k3s#programs-beside-k3s)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple

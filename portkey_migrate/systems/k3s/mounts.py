@@ -1,7 +1,5 @@
 """The commands for a disk with data in a machine of K3s. They need util-linux, and find the disk by the UUID of its file system."""
 
-from __future__ import annotations
-
 from shlex import quote
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The options with which K3s runs on a machine. Its Node has them, also those of the configuration files (facts/k3s#options-of-a-node)."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict, deque
 from collections.abc import Mapping

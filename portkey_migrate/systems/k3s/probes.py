@@ -3,8 +3,6 @@
 A minimal system has neither dig nor an NTP client. So the datagrams are made and read here, and the machine's bash only sends them.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from collections.abc import Mapping, Sequence
 from itertools import product

@@ -1,7 +1,5 @@
 """Reads the processor, the firmware and the model of a K3s machine (facts/k3s#firmware)."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from portkey_migrate.systems.k3s.k3s_service import Read

@@ -5,8 +5,6 @@ files: itself, `NAME.token` with K3s' server token, which a restore on another m
 written when the copy is complete.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Iterator

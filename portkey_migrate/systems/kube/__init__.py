@@ -4,8 +4,6 @@ The `kubernetes` library is used only for kubeconfigs and connections. Its typed
 discovery of another cluster, and urllib3 repeats a DELETE by itself (facts/libraries#kubernetes-time-outs-and-repeats).
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, cast
 
 if TYPE_CHECKING:  # the libraries of the client are slow to import

@@ -4,8 +4,6 @@ The `kubernetes` library writes client certificates and keys to temporary files,
 memory (docs/decisions/0016).
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os
@@ -128,6 +126,7 @@ class Access:
 
     def _context(self, certificate: str) -> ssl.SSLContext:
         context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if self.verified else ssl.CERT_NONE)
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # kubectl also accepts a CA without a key identifier or key usages
         try:
             if self._authority:
                 context.load_verify_locations(cadata="\n".join(one[0] for one in _PEM.finditer(self._authority)))

@@ -4,8 +4,6 @@ Reads are repeated after a connection error, and writes never are. A write that 
 the server has refused the write (`SendRefused`), or the outcome is unknown (`NoReply`).
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Mapping, Sequence

@@ -3,8 +3,6 @@
 They are kept in memory for one command. A file could hold the kinds of another cluster that had the same address before.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

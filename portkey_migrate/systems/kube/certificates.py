@@ -1,7 +1,5 @@
 """Creates the keys and certificates of entrances and relays at the moment at which their Secret is sent. No key leaves this package."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from datetime import UTC, datetime
@@ -33,7 +31,7 @@ def issued(authority: Mapping[str, Any] | None, subject: Mapping[str, str], plac
     data = (authority or {}).get("data") or {}
     try:
         signer = serialization.load_pem_private_key(base64.b64decode(data["ca.key"]), None)
-    except (KeyError, ValueError, TypeError):
+    except KeyError, ValueError, TypeError:
         signer = None
     if not isinstance(signer, ec.EllipticCurvePrivateKey) or "ca.crt" not in data:
         raise SendRefused(0, "SecretChanged", f"Secret {place}, which signs the certificates of relays, was deleted or changed")
@@ -52,7 +50,7 @@ def is_authority(chain: bytes) -> bool:
     """Whether the first certificate of a PEM file is that of a CA."""
     try:
         return x509.load_pem_x509_certificate(chain).extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-    except (ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
+    except ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType:
         return False
 
 

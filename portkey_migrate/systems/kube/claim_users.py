@@ -1,7 +1,5 @@
 """Treats the Pods that mount some claims of a namespace as one object, `ClaimUsers`. Its name has the claims, with commas between them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any
 

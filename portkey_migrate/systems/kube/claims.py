@@ -1,7 +1,5 @@
 """Asks a cluster whether it would accept a claim."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any

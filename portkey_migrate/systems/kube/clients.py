@@ -4,8 +4,6 @@ Both clusters have objects of the same names, so a command that follows the curr
 `argocd` is missing on purpose: it follows its own login (facts/argo-cd#the-cluster-of-the-cli).
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

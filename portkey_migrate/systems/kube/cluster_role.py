@@ -1,7 +1,5 @@
 """Converts permissions to a ClusterRole for `kubectl apply`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

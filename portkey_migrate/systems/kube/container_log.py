@@ -4,8 +4,6 @@
 `log_records` and `log_since` are for `migrate`: they return what a helper Pod has printed, unchanged. To show it, use `for_display`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -6,8 +6,6 @@ The last ready Pod of a workload moves only when an evicted one is ready again: 
 Longhorn's Pods are never deleted. Those that serve its volumes are evicted last, once Longhorn has removed their budgets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any

@@ -3,8 +3,6 @@
 An export contains the values of Secrets. It exists only in memory and in an encrypted repository.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace

@@ -4,8 +4,6 @@ Helm, Flux and K3s' own controller all store them in the release, merged from al
 See facts/platform-components#values-of-a-release.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json
@@ -53,7 +51,7 @@ def values_in_file(checkout: str, path: str) -> Mapping[str, Any] | None:
     """The values in a file of the Git checkout, which an Application names. None: they cannot be read."""
     try:
         return _parsed(Path(checkout, path).read_text(encoding="utf-8")) if checkout and not path.startswith(("..", "/")) else None
-    except (ValueError, TypeError, OSError, yaml.YAMLError):
+    except ValueError, TypeError, OSError, yaml.YAMLError:
         return None
 
 

@@ -6,8 +6,6 @@ with urllib3 and without redirects, because only the caller knows whether it may
 Each thread has its own connections, because the lab knows a connection by the thread that opened it.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

@@ -4,8 +4,6 @@ The first Secret has the key and the first part, and names the others. These hav
 is not in use, and then replaces the first Secret in one request. So a kill or a delayed duplicate never damages the copy that is there.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Converts a change to kubectl commands for the rollback runbook."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any

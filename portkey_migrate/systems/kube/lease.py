@@ -4,8 +4,6 @@ Each request is sent once and has a short time-out, because a rollback does not 
 so the clocks of two operators need not agree.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace

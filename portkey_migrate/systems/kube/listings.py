@@ -1,7 +1,5 @@
 """Lists all objects of a cluster, with one paged LIST for each kind."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial

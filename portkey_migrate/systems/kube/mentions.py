@@ -4,8 +4,6 @@ A mention is a name or an address that another object of the cluster shows anywa
 `postgres://shop:PASSWORD@db/shop` becomes `db.shop.svc` if that Service exists.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ Argo CD removes the field when the operation ends, and copies it to `status.oper
 an error, and one that was sent while the controller was down runs later. So only the tag shows which operation is ours.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

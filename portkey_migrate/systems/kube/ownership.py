@@ -3,8 +3,6 @@
 The annotation in which `kubectl apply` keeps its manifest can hold the values of a Secret, so only this package reads it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any

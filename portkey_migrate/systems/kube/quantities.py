@@ -1,7 +1,5 @@
 """Reads the quantities of Kubernetes."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from kubernetes.utils.quantity import parse_quantity

@@ -1,7 +1,5 @@
 """Questions to a cluster that are not about one object, for example about a permission or the version. They change nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 from typing import Any, NotRequired, TypedDict

@@ -1,7 +1,5 @@
 """What the modules that only read a cluster need of `api.Kube`, which calls them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 

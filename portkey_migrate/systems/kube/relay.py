@@ -4,8 +4,6 @@ A change takes one request for the template, so that a new Pod gets the right la
 Pod gets this mark too. So an undo changes every Pod, and a delayed duplicate of any earlier request fails.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any

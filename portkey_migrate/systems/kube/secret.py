@@ -3,8 +3,6 @@
 Each journal has its own HMAC key, so only the HMACs of one journal can be compared (facts/certificates-and-secrets#equal-secrets).
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

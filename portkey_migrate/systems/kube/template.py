@@ -10,8 +10,6 @@ One request gives a stopped workload its local template. Its own one returns whi
 Each request follows from the objects alone, so any later command can go on.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple

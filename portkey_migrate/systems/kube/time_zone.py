@@ -3,8 +3,6 @@
 No object names that zone. But the server validates the defaults of a CustomResourceDefinition, also in a dry run, and a rule can read its local time.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from datetime import datetime

@@ -4,8 +4,6 @@ No patch can change that folder, so the volume is deleted and created again with
 (facts/kubernetes#replacing-a-bound-volume). Each request does the next part, from whatever the last one has left.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -1,7 +1,5 @@
 """Reads the names and the validity of a certificate. `ssl` shows them only for one that it has verified."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.model.answers import Certificate
 
 
@@ -19,5 +17,5 @@ def details_of(der: bytes) -> Certificate | None:
         issuer = next((str(part.value) for kind in kinds for part in certificate.issuer.get_attributes_for_oid(kind)), "")
         validity = certificate.not_valid_before_utc, certificate.not_valid_after_utc
         return Certificate(tuple(names), issuer, *validity, is_self_signed=certificate.issuer == certificate.subject)
-    except (ValueError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
+    except ValueError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType:
         return None

@@ -1,7 +1,5 @@
 """The kind of computer on which `migrate` runs."""
 
-from __future__ import annotations
-
 import platform
 
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}

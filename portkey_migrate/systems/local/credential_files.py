@@ -4,8 +4,6 @@ A file that other users of this machine can read is refused. The files of a kube
 skipped, and the first file that has a name wins.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
@@ -78,7 +76,7 @@ def kubeconfig_content(file: Path) -> Mapping[str, Any]:
     """Raises `NoKubeconfig` for a file that cannot be used. No error quotes the file, which has tokens and keys."""
     try:
         values = yaml.load(file.read_bytes(), getattr(yaml, "CSafeLoader", yaml.SafeLoader)) or {}  # noqa: S506 - a safe loader
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return {}
     except PermissionError:
         raise NoKubeconfig(f"{file} cannot be read", why="make your own copy, and name that one", hint=copy_command(file, as_root=True)) from None

@@ -1,7 +1,5 @@
 """Asks DNS servers, and reads how this computer reaches the network. The libraries are loaded late, because few commands need them."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from pathlib import Path

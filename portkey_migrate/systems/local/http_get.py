@@ -3,8 +3,6 @@
 `fetch` and `try_port` return the certificate and do not verify it. Checks compare it with that of the source, and need the reply also if it is wrong.
 """
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import socket

@@ -3,8 +3,6 @@
 The project is not on PyPI, so the command never asks an index for `portkey-migrate`: anybody can register that name.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from importlib import metadata
@@ -31,6 +29,6 @@ def _installed_from() -> str:
     """The installer records a local folder or file (https://packaging.python.org/en/latest/specifications/direct-url/)."""
     try:
         url = urlsplit(json.loads(metadata.distribution("portkey-migrate").read_text("direct_url.json") or "{}").get("url", ""))
-    except (metadata.PackageNotFoundError, ValueError):
+    except metadata.PackageNotFoundError, ValueError:
         return ""
     return unquote(url.path) if url.scheme == "file" and Path(unquote(url.path)).exists() else ""

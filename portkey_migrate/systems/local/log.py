@@ -6,8 +6,6 @@ bodies, headers, queries, the arguments and the output of a program, and the tex
 A command that keeps no log does not import `structlog`, which takes twelve times as long as an empty Python process.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The real implementations of `ports.py`: the clock, threads, subprocesses, user names and network of this machine."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import secrets
@@ -154,7 +152,7 @@ class RealTransport:
     def resolve(self, host: str) -> Sequence[str]:
         try:
             return sorted({str(address[0]) for *_, address in socket.getaddrinfo(host, None)})
-        except (OSError, UnicodeError):  # behind a proxy, only the proxy has to know the name
+        except OSError, UnicodeError:  # behind a proxy, only the proxy has to know the name
             return ()
 
     fetch = staticmethod(http_get.fetch)
@@ -199,7 +197,7 @@ class RealIds:
     def who(self) -> str:
         try:
             return getpass.getuser()
-        except (KeyError, OSError):  # in a container, the user can have no name
+        except KeyError, OSError:  # in a container, the user can have no name
             return str(os.getuid())
 
     def host(self) -> str:

@@ -4,8 +4,6 @@ A call that changes something returns the id of a task, and an error can still h
 The text of an error is the HTTP reason phrase, and a missing VM is a 500 (facts/proxmox#errors).
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, cast
 
 if TYPE_CHECKING:  # the libraries of the client are slow to import

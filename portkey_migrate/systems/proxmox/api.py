@@ -10,8 +10,6 @@
 | `Disk` | a detached disk (`unusedN`) of the VM `namespace`, by volume id | delete |
 """
 
-from __future__ import annotations
-
 import builtins
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

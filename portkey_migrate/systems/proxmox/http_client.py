@@ -3,8 +3,6 @@
 The default timeout of proxmoxer is 5 s, but Proxmox itself waits longer for a lock. So a longer timeout is set here.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import threading

@@ -1,7 +1,5 @@
 """Questions to Proxmox that are not about one object. They change nothing, except for `run`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 

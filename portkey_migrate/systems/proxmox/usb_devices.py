@@ -3,8 +3,6 @@
 Proxmox keeps a line that it could not apply as a pending change. With such a line the VM lacks the device, and does not start either.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 See facts/proxmox#new-volumes and facts/proxmox#detached-disks.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, TypedDict

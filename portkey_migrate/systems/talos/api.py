@@ -4,8 +4,6 @@
 Commands go to that address and never to the virtual one, which is gone whenever etcd is (facts/talos#an-address-of-its-own).
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 from collections.abc import Sequence

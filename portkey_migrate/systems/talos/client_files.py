@@ -1,7 +1,5 @@
 """Reads when the credentials in the private folder end, and gives `talosconfig` its endpoints."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 from datetime import date

@@ -1,7 +1,5 @@
 """Reads and merges the YAML documents of machine configurations, patches, schematics and secrets of Talos."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import reduce
 from pathlib import Path
@@ -28,7 +26,7 @@ def documents_in(file: str | Path) -> list[dict[str, Any]]:
     """The documents of a file. A file that cannot be read has none."""
     try:
         return documents(Path(file).read_text(encoding="utf-8"))
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return []
 
 

@@ -1,7 +1,5 @@
 """Lets Talos mount a file system that another system has made. Its UUID is also the name of the volume. See facts/talos#a-disk-with-data."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

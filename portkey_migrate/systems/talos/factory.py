@@ -1,7 +1,5 @@
 """The names under which the Image Factory offers Talos (facts/talos#schematics)."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

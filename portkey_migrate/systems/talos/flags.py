@@ -3,8 +3,6 @@
 A flag is carried only if it names no file, address or feature gate: with a wrong one, its program would not start on a disk that is erased by then.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple

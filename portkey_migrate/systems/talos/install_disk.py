@@ -4,8 +4,6 @@ The disk is chosen on the old system, and found again by its identity when the m
 the disk is not certain.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress

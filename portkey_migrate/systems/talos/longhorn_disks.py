@@ -1,7 +1,5 @@
 """The patch that gives Longhorn its disks on one machine of Talos (facts/longhorn#disks). Talos mounts them as they are, and formats none."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 A machine gets the network of its old system, as far as cards with addresses and routes can express it.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

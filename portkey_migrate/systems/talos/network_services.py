@@ -1,7 +1,5 @@
 """How a Talos machine will find names and the time, by the plan, the operator's files and the old system (facts/talos#names)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import ip_address
 from typing import Any, NamedTuple

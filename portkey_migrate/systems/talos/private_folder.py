@@ -1,7 +1,5 @@
 """The folder with the credentials of the new cluster: files of mode 0600 in a folder of mode 0700."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The schematics beside a plan, and the IDs that the Image Factory gives them (facts/talos#schematics)."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator, Sequence

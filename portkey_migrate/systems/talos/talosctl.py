@@ -4,8 +4,6 @@ Its minor version has to be that of the machines (facts/talos#talosctl-has-the-v
 go through stdin and stdout. They are never arguments.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import threading

@@ -1,7 +1,5 @@
 """The VLANs of a machine as documents of Talos (facts/talos#vlans). Each keeps its name, which MetalLB and Multus can rely on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The content of Traefik's file: for each resolver, its account and its certificates. It has private keys, so no message may quote it."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Finds the Traefiks of a cluster that order certificates, and the file of each of their resolvers."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple

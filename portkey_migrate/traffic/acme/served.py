@@ -1,7 +1,5 @@
 """Asks a Traefik of Talos for the certificate of each name, as a browser does. It presents one even before the name has a route."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple

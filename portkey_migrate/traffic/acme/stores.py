@@ -3,8 +3,6 @@
 Their content stays in memory. It travels only through standard input and output, and into the encrypted export of one evening.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass

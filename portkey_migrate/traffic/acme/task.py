@@ -3,8 +3,6 @@
 Talos cannot order them itself while the names lead to K3s, which would get the HTTP challenge.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from portkey_migrate.core.checks import check

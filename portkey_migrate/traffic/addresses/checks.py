@@ -1,7 +1,5 @@
 """Services of an app that clients reach at a node port or at an address of the local network, such as MQTT or DNS."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """The ports at the IP address of a node that Cilium keeps closed, such as 32400 of Plex (facts/cilium#the-range-of-node-ports)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple

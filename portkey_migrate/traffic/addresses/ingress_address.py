@@ -3,8 +3,6 @@
 A controller of Talos keeps its Service and its address, and gets a second Service. No GitOps engine knows that one, so none changes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import chain

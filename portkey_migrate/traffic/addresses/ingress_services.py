@@ -1,7 +1,5 @@
 """The Services through which users reach the ingress controllers of K3s, and the Service of Talos that continues each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from portkey_migrate.core.cluster.context import Context, begun_apps

@@ -1,7 +1,5 @@
 """Whether Services keep their addresses if everything moves at once. Talos does not exist before the downtime, so the plan has to show it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

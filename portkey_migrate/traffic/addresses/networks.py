@@ -1,7 +1,5 @@
 """Whether the Services that both clusters have are in the same networks. A pool is often the border between guests, family and administrators."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Network
 
 from portkey_migrate.core.checks import check

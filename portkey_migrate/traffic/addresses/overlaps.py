@@ -1,7 +1,5 @@
 """Finds IP addresses that a load balancer pool could give to a Service, although a VIP, a node or the other cluster needs them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import chain
 

@@ -3,8 +3,6 @@
 See facts/platform-components#one-address-on-two-clusters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network

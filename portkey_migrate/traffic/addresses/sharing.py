@@ -1,7 +1,5 @@
 """Gives Services one address on Talos if they share one on K3s that cannot move, such as those for TCP and UDP of a DNS server."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

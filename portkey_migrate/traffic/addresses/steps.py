@@ -4,8 +4,6 @@ A Service has an address only while its type is LoadBalancer. On the side that m
 See facts/platform-components#one-address-on-two-clusters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import ClassVar

@@ -3,12 +3,10 @@
 A request goes the way of the users or through the API server. Its reply is reduced to what can be compared.
 """
 
-from __future__ import annotations
-
-import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from http import HTTPStatus
+from itertools import takewhile
 from typing import Any, NamedTuple
 from urllib.parse import urljoin, urlsplit
 
@@ -218,9 +216,15 @@ def _steady_answer(context: Context, place: Place, address: str) -> Answer:
         return first
     second = ask(context, place, address, LISTEN)
     if first.redirect and second.redirect and first.redirect != second.redirect:
-        common = os.path.commonprefix([first.redirect, second.redirect])  # noqa: RUF071 (they are URLs)
-        return replace(second, redirect=f"{common[: common.rfind('/') + 1]}*")  # two random parts can begin alike
+        return replace(second, redirect=_pattern_of(first.redirect, second.redirect))
     return first if second.is_failure and not first.is_failure else second
+
+
+def _pattern_of(url: str, other: str) -> str:
+    """The whole parts with which both URLs begin, and a star for the rest. Two random parts can begin alike."""
+    pairs = zip(url.split("/")[:-1], other.split("/")[:-1], strict=False)
+    common = [part for part, _same in takewhile(lambda pair: pair[0] == pair[1], pairs)]
+    return "/".join([*common, "*"])
 
 
 def ask_pod(context: Context, pod: Ref, port: int, path: str) -> PodAnswer:

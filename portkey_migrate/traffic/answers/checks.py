@@ -1,7 +1,5 @@
 """Checks of what users get. The answers of K3s are recorded before a move, and all later answers are compared with them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from http import HTTPStatus
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the settings of an app that name a network of K3s and not that of Talos, such as trusted proxies and allow lists."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """Tells a computer that is switched off, such as a NAS, from a route to it that fails only on Talos."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 
 from portkey_migrate.core.model.answers import CLOSED, Answer

@@ -1,7 +1,5 @@
 """The record of how an app answers on K3s, and its comparison with the answers now. All requests of one comparison are sent in parallel."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ The Service gets an address that the nodes of the other cluster can reach, or el
 address to the Service of the same name. The Service itself is not changed (facts/kubernetes#more-endpoints-for-a-service).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 

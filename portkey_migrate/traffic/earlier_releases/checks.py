@@ -1,7 +1,5 @@
 """The checks that only these moves have. Neither the lab nor a real cluster can begin such a move, so their cases are plain tests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.core.checks import check

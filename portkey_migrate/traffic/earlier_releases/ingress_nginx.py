@@ -4,8 +4,6 @@ DNS does not change (facts/ingress-nginx#forwarding-to-another-ingress). The ann
 `proxy-ssl-secret` (facts/ingress-nginx#tls-to-the-backend), so they are always set together.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar

@@ -1,7 +1,5 @@
 """The names of the objects, paths and annotations with which a move without relays leads requests to the other cluster."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.model import escape_key
 
 # In the namespace of an app. `of_app` adds the app's name to these three.

@@ -3,8 +3,6 @@
 All requests go to the source's address, whose ingress forwards to the target after the switchover.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable

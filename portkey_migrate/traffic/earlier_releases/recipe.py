@@ -1,7 +1,5 @@
 """The items for each place of a recipe that `traffic/recipe.py` fills for an app with relays."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 `ingress_nginx.py` does the same for ingress-nginx. Where Traefik needs only other fields, the steps here extend those.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

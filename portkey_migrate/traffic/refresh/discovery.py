@@ -1,7 +1,5 @@
 """Compares entrances, relays and their policies with what `migrate` would create now."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple

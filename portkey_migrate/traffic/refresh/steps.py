@@ -1,7 +1,5 @@
 """Steps that update objects in place. They need no undo: a rollback deletes the objects of relays, whatever these contain."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.pods.helper_pods import OWNERS
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatten, value_at

@@ -1,7 +1,5 @@
 """Keeps relays out of the way of their apps: out of disruption budgets, out of the scheduler's sight, and off nodes that need no relay."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 

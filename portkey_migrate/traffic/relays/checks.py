@@ -1,7 +1,5 @@
 """Checks that the relays of an app can carry its users and callers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from portkey_migrate.core.checks import check

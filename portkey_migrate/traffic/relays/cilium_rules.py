@@ -3,8 +3,6 @@
 An agent that lags still leads connections to a Pod that is about to stop. No object shows that, so the table is read in the agents' Pods.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial

@@ -3,8 +3,6 @@
 A StatefulSet whose Pods have names of their own gets one for each Pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any

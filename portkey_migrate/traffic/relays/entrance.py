@@ -1,7 +1,5 @@
 """The entrance of each cluster, through which the relays of the other one reach apps. The first move creates it (docs/reference/traffic.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import count
 from typing import ClassVar

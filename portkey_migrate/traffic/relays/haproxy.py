@@ -3,8 +3,6 @@
 Only numbers and addresses from a cluster are written into them. The names of Services travel in certificates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from importlib.resources import files
 from ipaddress import IPv4Address

@@ -4,8 +4,6 @@ Traefik applies a change at once, and a further one only two seconds later (fact
 app alone to the relay alone in one change. A Pod of Traefik that then connects to the relay cannot have the app among its servers any more.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 

@@ -3,8 +3,6 @@
 Their Pods pass the Pod Security profile `restricted`. A relay runs in the namespace of an app, and must fit its quotas and LimitRanges.
 """
 
-from __future__ import annotations
-
 import base64
 import math
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ Cilium forgets a Pod that no Service selects, and sends the next packet of its c
 (facts/cilium#a-pod-that-leaves-a-service). So two further Services, which nobody calls, go on selecting the relay and the workload.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Literal
 

@@ -4,8 +4,6 @@ An active relay has the app's labels, so the caller's own cluster applies the ap
 (facts/kubernetes#network-policies): those of a relay add the way between it and the app, and nothing else.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import ClassVar
 

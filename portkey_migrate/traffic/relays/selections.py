@@ -4,8 +4,6 @@ Kubernetes signals a Pod at the moment at which it takes it out of its Services,
 answering at once. So a Service first selects only the relays, and gets its own selector back after the Pods have ended.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished

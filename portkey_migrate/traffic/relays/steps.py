@@ -4,8 +4,6 @@ An active relay has the labels that the `pm-to` of its own side selects. So a si
 relay is on standby. Otherwise a connection could circle between the clusters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Asks both entrances after a downtime whether connections still wait, and what became of the others (docs/reference/traffic.md#what-is-counted)."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Mapping, Sequence
@@ -169,5 +167,5 @@ def _ask_pod(side: Side, pod: Mapping[str, Any], seconds: int, context: Context)
         return Tally(gap=f"the entrance of {CLUSTERS[side]} cannot be queried ({reply.get('error') or reply['status']})")
     try:
         return Tally(**json.loads(reply["body"]))
-    except (ValueError, TypeError):  # that of an earlier release answers each path like its readiness probe
+    except ValueError, TypeError:  # that of an earlier release answers each path like its readiness probe
         return Tally(gap="the entrances need `migrate refresh`")

@@ -1,7 +1,5 @@
 """Whether Pods on Talos can call the apps that are still on K3s."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import takewhile

@@ -3,8 +3,6 @@
 Only apps of the plan get one. Talos has a platform of its own, whose Services have the same names as those of K3s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@ A stand-in is the app's namespace, its NetworkPolicies, its Services and its rel
 every app that has begun needs them, and the last rollback to `planned` removes them (docs/decisions/0092).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any

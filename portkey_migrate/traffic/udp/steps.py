@@ -1,7 +1,5 @@
 """The steps that lead the UDP ports of a Service to the other cluster, and their places in a recipe."""
 
-from __future__ import annotations
-
 import json
 import zlib
 from dataclasses import replace

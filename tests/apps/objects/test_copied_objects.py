@@ -1,7 +1,5 @@
 """Without GitOps on the target, a move copies everything that belongs to the app, and nothing else."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

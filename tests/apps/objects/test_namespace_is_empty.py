@@ -1,7 +1,5 @@
 """A namespace is deleted only if it is empty and a quota prevents new objects."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.core.model.results import CheckResult

@@ -1,7 +1,5 @@
 """A cluster that can be changed, and whose controllers work at once."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Steps for Argo CD on the target."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from portkey_migrate.apps.gitops.argocd.engine import ResumeSync, StagedSync

@@ -1,7 +1,5 @@
 """A plan may come from somebody else. Its commands run only after the operator has confirmed exactly these."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """A command of a task runs once. After an interruption `done` decides whether it has to run again."""
 
-from __future__ import annotations
-
 import sqlite3
 
 import pytest

@@ -1,7 +1,5 @@
 """Tasks that copy Secrets to the target, and the test of its storage."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Checks of the app on the source."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.core.ports import HttpReply

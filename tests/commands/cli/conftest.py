@@ -1,7 +1,5 @@
 """Runs the command line in this process, in a new working folder."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from pathlib import Path

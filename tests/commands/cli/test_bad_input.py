@@ -1,7 +1,5 @@
 """Invalid input causes one clear error and the correct exit status. Nothing is written."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Callable

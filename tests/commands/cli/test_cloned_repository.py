@@ -1,7 +1,5 @@
 """A cloned repository can contain a folder `state/`. Its authors must not decide what `migrate` sends to a cluster or which files it writes."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

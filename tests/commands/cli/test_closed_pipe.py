@@ -1,7 +1,5 @@
 """The reader of the output can end before the command does, as `tee` does at Ctrl-C."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

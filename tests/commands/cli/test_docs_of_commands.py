@@ -1,7 +1,5 @@
 """The docs describe all verbs and output formats."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

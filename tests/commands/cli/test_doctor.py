@@ -1,7 +1,5 @@
 """`migrate doctor` finds each problem on the operator's machine, and prints the command that corrects it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import replace

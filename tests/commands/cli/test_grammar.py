@@ -1,7 +1,5 @@
 """The grammar of the command line. A mistyped command causes one clear error and exit status 2, and writes nothing."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

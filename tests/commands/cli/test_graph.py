@@ -1,7 +1,5 @@
 """`migrate graph` shows the guards on the arrows."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

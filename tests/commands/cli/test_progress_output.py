@@ -1,7 +1,5 @@
 """Progress goes to stderr and the result to stdout. On a terminal both are visible, so no line appears twice."""
 
-from __future__ import annotations
-
 import io
 import signal
 import sys

@@ -1,7 +1,5 @@
 """`migrate report` reads the journal and the plan, and contacts no cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

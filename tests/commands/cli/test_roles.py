@@ -1,7 +1,5 @@
 """`migrate roles` prints the permissions that the plan needs, also if the clusters cannot be read yet."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """`migrate status` for one subject, and with `--watch`."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """All commands that `migrate` or its docs suggest are valid."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shlex

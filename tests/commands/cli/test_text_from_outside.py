@@ -1,7 +1,5 @@
 """Text from arguments, the environment and questions cannot control the terminal."""
 
-from __future__ import annotations
-
 import ast
 import logging
 import sys

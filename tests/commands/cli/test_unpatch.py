@@ -1,7 +1,5 @@
 """`migrate unpatch` and its earlier spelling rebuild a file from kept blocks, in a folder without a plan or a journal."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """What `migrate guard` remembers from one run to the next."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Messages go through another process, which can never delay the one that sends them."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

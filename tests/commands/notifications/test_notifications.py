@@ -1,7 +1,5 @@
 """What is sent to whom. A problem with a notification is one line and stops nothing."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """These tests use the plan in phases/. Each one has its own lab and folder."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """All modules are imported before an outage begins, because each import takes tens of milliseconds."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

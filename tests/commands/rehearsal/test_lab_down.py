@@ -1,7 +1,5 @@
 """`migrate lab down` deletes only what `migrate lab up` has created, whatever the environment or a foreign record file contains."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """`migrate lab`: start it, run commands on it, and stop it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

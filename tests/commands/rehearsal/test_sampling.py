@@ -1,7 +1,5 @@
 """A sample is a part of a long suite. The same text always selects the same part."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample

@@ -1,7 +1,5 @@
 """A suite prints failed rehearsals with the commands that repeat them, and continues with the others."""
 
-from __future__ import annotations
-
 import os
 import signal
 from concurrent.futures.process import BrokenProcessPool

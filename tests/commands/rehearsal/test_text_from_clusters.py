@@ -1,7 +1,5 @@
 """A container in the cluster has an argument with control characters. The commands escape them in all their output."""
 
-from __future__ import annotations
-
 import os
 import unicodedata
 from collections.abc import Iterator

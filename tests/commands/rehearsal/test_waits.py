@@ -1,7 +1,5 @@
 """A rehearsal lists what `migrate` waited for during an outage."""
 
-from __future__ import annotations
-
 import json
 from types import SimpleNamespace
 from typing import Any

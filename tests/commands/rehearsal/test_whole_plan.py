@@ -1,7 +1,5 @@
 """What is wrong after the whole plan."""
 
-from __future__ import annotations
-
 from portkey_migrate.commands.rehearsal.whole_plan import problems
 
 LEFT = ["target/Middleware/notes/pm-probe"]

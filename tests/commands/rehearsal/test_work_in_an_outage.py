@@ -1,7 +1,5 @@
 """The number of API calls and commits during an outage is limited. Unlike a duration, it does not depend on the machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Snapshots of journals in different situations, as the journal's reader returns them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import asdict, replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """The items of the recipes, as the journal stores them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.core.model import App

@@ -1,7 +1,5 @@
 """The screens for plans, preflight checks, progress, history, errors and rehearsals."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Text from clusters is escaped on screens, in commands and in Markdown."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

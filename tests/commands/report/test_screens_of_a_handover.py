@@ -1,7 +1,5 @@
 """The screens of an app with data, during its outage and after a failure."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """`migrate status` reads the journal that the writer has written, and decodes only the rows that it shows."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The screens of `migrate status`, compared with golden files for 80 columns, 120 columns and a pipe."""
 
-from __future__ import annotations
-
 import copy
 import json
 from dataclasses import replace

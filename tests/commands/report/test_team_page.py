@@ -1,7 +1,5 @@
 """The page for everyone: what users notice, how far the migration is, and until when apps can be rolled back."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Text from a cluster, a plan or a journal cannot control the terminal or imitate other lines. Each text of each screen is tested."""
 
-from __future__ import annotations
-
 import copy
 import json
 import re

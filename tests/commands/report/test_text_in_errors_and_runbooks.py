@@ -1,7 +1,5 @@
 """Text from a cluster cannot imitate the structure of an error or of a runbook."""
 
-from __future__ import annotations
-
 from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing import markdown
 from portkey_migrate.commands.report.drawing.terminal import Terminal

@@ -1,7 +1,5 @@
 """The HTML page loads nothing, runs nothing that it does not contain, and shows text from outside as text."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64encode
 from datetime import UTC, datetime

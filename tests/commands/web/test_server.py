@@ -1,7 +1,5 @@
 """`migrate serve` shows the page only to those who may see it, and never delays the command that moves apps."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

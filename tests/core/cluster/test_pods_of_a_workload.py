@@ -1,7 +1,5 @@
 """The Pods of a workload, also after the workload was deleted or recreated."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A command that changes nothing reads each kind once. A transition reads each object again."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

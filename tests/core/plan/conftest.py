@@ -1,7 +1,5 @@
 """Fixtures that write and load plans, and the names that these plans may use."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from pathlib import Path
 

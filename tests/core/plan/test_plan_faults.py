@@ -1,7 +1,5 @@
 """Each fault of a plan is reported on one line, with its position, the expected value and the actual one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 import pytest

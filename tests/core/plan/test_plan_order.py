@@ -1,7 +1,5 @@
 """A plan whose order cannot work is refused before anything moves."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from portkey_migrate.core.model import Plan

@@ -1,7 +1,5 @@
 """A secret in a plan is refused, wherever it is. The error does not show it."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Mapping
 

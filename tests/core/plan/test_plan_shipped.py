@@ -1,7 +1,5 @@
 """The plan in phases/, and functions that read a plan."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Durations and time windows in a plan."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

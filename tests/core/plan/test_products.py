@@ -1,7 +1,5 @@
 """The plan names the products of each cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.commands.session import session

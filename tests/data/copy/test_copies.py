@@ -1,7 +1,5 @@
 """The Pods that copy a volume: one pair for all passes, Pods that fail, and Pods of other moves and releases."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping

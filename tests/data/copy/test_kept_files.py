@@ -1,7 +1,5 @@
 """The claim for kept files: when a copy has one, what happens without it, and what the operator is told."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from types import SimpleNamespace

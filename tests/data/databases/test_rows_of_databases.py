@@ -1,7 +1,5 @@
 """The rows of an app's databases are compared after the start on the target. Only lost data ends a move."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from types import SimpleNamespace

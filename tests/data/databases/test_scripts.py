@@ -1,7 +1,5 @@
 """The scripts that run beside a database, with real shells, and dumps that are written to a file while they arrive."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

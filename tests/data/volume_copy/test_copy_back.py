@@ -1,7 +1,5 @@
 """A copy back keeps what it replaces, refuses a volume that was not filled by the move, and can be undone while it is unfinished."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Volumes that are nearly full, and volumes that cannot store everything. Each is an image with a real file system."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import shutil

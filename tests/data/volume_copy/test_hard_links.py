@@ -1,7 +1,5 @@
 """A copy back keeps no file whose content stays in the volume under another name, and keeps a file with several names once."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from itertools import count

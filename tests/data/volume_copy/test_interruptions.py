@@ -1,7 +1,5 @@
 """Killed processes, broken connections, and connections of others."""
 
-from __future__ import annotations
-
 import os
 import tarfile
 from pathlib import Path

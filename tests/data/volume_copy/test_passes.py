@@ -1,7 +1,5 @@
 """Whole copies of real files between two processes."""
 
-from __future__ import annotations
-
 import mmap
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Random trees with random changes, while the processes are killed and lose their indexes. `SEEDS=300` tries more of them."""
 
-from __future__ import annotations
-
 import os
 import random
 import tempfile

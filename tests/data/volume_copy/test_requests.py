@@ -1,7 +1,5 @@
 """How `migrate` asks the running processes for passes."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import time

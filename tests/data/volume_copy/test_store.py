@@ -1,7 +1,5 @@
 """With a store, nothing that a copy keeps is left in the volume. Here both are mounts of one disk, as with local-path."""
 
-from __future__ import annotations
-
 import os
 import shutil
 

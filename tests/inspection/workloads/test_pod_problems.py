@@ -1,7 +1,5 @@
 """The message about a Pod that does not become ready contains the reason. A normal start needs no extra API request."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from types import SimpleNamespace

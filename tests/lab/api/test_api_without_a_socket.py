@@ -1,7 +1,5 @@
 """`handle` without a server: the ledger and the custom resources, which the contract tests cannot test on a real API server."""
 
-from __future__ import annotations
-
 import json
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """The store behind the lab's API: versions, history, ledger and copies."""
 
-from __future__ import annotations
-
 import pickle
 import random
 

@@ -1,7 +1,5 @@
 """An operator of the two clusters with all apps."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.lab.world import Simulation

@@ -1,7 +1,5 @@
 """Apps with several workloads, hosts and volumes, and apps that work only together."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

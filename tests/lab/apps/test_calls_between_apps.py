@@ -1,7 +1,5 @@
 """Pods that call other apps by the name of their Service, also from the other cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

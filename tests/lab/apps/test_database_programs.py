@@ -1,7 +1,5 @@
 """Dumps and queries in the containers of database servers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The Zigbee stick, the program that generates passwords, and the names that external-dns deletes."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import urlencode
 

@@ -1,7 +1,5 @@
 """CronJobs, operators that revert changes, and apps of which only one cluster may run."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What the scenarios for apps with databases, shared files and devices change."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A client for an API server. It uses only the standard library, so that the lab and a real server get the same requests."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json
@@ -81,7 +79,7 @@ class Api:
         try:
             self._kept.request(method, _target(path, query), payload, self._headers(content, accept))
             response = self._kept.getresponse()
-        except (http.client.HTTPException, ConnectionError, ssl.SSLEOFError):
+        except http.client.HTTPException, ConnectionError, ssl.SSLEOFError:
             self.close()  # the server may have closed the connection meanwhile
             self._kept = self._connection()
             self._kept.request(method, _target(path, query), payload, self._headers(content, accept))

@@ -6,8 +6,6 @@
 On a real server, most objects are in a namespace `contract-…`, which is deleted at the end.
 """
 
-from __future__ import annotations
-
 import os
 import queue
 import selectors

@@ -1,7 +1,5 @@
 """The fence of one app: which Pods its policy refuses, and which Pods a quota with a scope lets pass."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

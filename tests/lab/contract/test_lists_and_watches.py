@@ -1,7 +1,5 @@
 """Lists with selectors and pages, and watches (facts/kubernetes#watches)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

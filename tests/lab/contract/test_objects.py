@@ -1,7 +1,5 @@
 """Create, read, update, patch and delete one object: versions, preconditions and errors."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Authentication, permissions, discovery and the deletion of namespaces."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab.contract.client import Api

@@ -1,7 +1,5 @@
 """Deployments with their subresources, Pods under a quota, evictions, Services, Ingresses, Leases and claims."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Fault selection, copies of the lab's world and crash points."""
 
-from __future__ import annotations
-
 import pickle
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """HTTP requests against the lab's process: virtual time, order, faults and interrupted clients."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

@@ -1,7 +1,5 @@
 """Somebody who changes the home `attic` directly."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Flux in the lab: what it takes back, what it leaves alone, and what it deletes."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Volumes that are folders: where they are, when they are deleted, and how the lab judges writes to them."""
 
-from __future__ import annotations
-
 from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.verdict.fingerprint import normalized
 

@@ -1,7 +1,5 @@
 """What K3s brings along, installed with Helm on a new Talos cluster."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

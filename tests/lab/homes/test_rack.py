@@ -1,7 +1,5 @@
 """The home `rack`: NFS, MetalLB, ingress-nginx, and no GitOps."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

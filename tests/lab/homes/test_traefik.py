@@ -1,7 +1,5 @@
 """Traefik in the lab: which route answers, how it leads to the other cluster, and how to prove that."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

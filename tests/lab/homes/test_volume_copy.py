@@ -1,7 +1,5 @@
 """A copy between two Pods brings the files of a volume to the other cluster."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import Any

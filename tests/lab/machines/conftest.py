@@ -1,7 +1,5 @@
 """The world with three K3s servers, and clients for Proxmox and for Kubernetes."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The world portkey-start with machines that boot the Talos ISO, and an operator with a shell."""
 
-from __future__ import annotations
-
 import pickle
 from collections.abc import Callable
 from functools import cache

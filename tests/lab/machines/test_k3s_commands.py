@@ -1,7 +1,5 @@
 """The lines that `migrate` runs on a K3s machine, through `ssh` and through the guest agent (facts/k3s#the-systemd-unit)."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """K3s servers that are switched off, removed and brought back (facts/k3s#removing-a-server)."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.lab.api.message import Request

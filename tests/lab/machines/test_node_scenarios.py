@@ -1,7 +1,5 @@
 """The scenarios of nodes change what their name says, and no user notices those that come before a conversion."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Talos machines: maintenance mode, installation, bootstrap, and the members of etcd."""
 
-from __future__ import annotations
-
 import json
 import pickle
 

@@ -1,7 +1,5 @@
 """What goes wrong with Talos machines in each scenario, as their commands show it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The output and the errors of `talosctl`."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """VMs of Proxmox: their configuration, disks and power (facts/proxmox#detached-disks)."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A target cluster with two nodes on which nothing is installed yet."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Charts in the operator's own repository, and a test of the storage that they install."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The commands of operators: their output, their errors, and what they leave behind when they are interrupted."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

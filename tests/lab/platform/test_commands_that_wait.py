@@ -1,7 +1,5 @@
 """Commands that `migrate` runs: they end when the cluster is ready, and not at all if they are killed before."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.lab.calls import Call

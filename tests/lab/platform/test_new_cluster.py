@@ -1,7 +1,5 @@
 """A cluster that did not exist: what it has, and what it gets from each component."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The lab reproduces surprising behaviour of the real systems."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """An operator who changes vaultwarden's objects directly and runs `rbd` and `ceph`."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

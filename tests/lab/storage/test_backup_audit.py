@@ -1,7 +1,5 @@
 """How the lab judges backups: by the content of the repositories, not by the status that VolSync reports."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.lab.objects.store import Writer

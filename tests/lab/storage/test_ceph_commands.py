@@ -1,7 +1,5 @@
 """`rbd` and `ceph` commands: exit codes and output as measured (facts/ceph#exit-codes-and-json)."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

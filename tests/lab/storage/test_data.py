@@ -1,7 +1,5 @@
 """Write records, lost writes, and the time that the simulation of a week takes."""
 
-from __future__ import annotations
-
 import pickle
 import time
 from typing import Any

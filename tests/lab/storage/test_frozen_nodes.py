@@ -1,7 +1,5 @@
 """Frozen nodes. Their silence does not prove that their Pods have ended (facts/kubernetes#silent-nodes, facts/ceph#frozen-writers)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The Proxmox API: the reason phrase contains a rejection, the task contains a failure (facts/proxmox#errors)."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

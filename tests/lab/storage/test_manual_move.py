@@ -1,7 +1,5 @@
 """Complete moves by an operator without `migrate`, and moves with a missing step, after which the lab detects the damage."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """VolSync: the phases of a sync, and reports of success that do not mean a backup."""
 
-from __future__ import annotations
-
 import re
 from datetime import datetime
 from typing import Any

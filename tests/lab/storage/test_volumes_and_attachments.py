@@ -1,7 +1,5 @@
 """Binding, provisioning, attaching and mapping of volumes, with measured durations."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """An operator who changes the simulated clusters directly."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

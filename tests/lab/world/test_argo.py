@@ -1,7 +1,5 @@
 """Argo CD's behaviour, with measured durations."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

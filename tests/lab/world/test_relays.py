@@ -1,7 +1,5 @@
 """The lab follows relays. The objects are those that `migrate` creates, with the users of speedtest behind K3s' ingress."""
 
-from __future__ import annotations
-
 import pickle
 
 import pytest

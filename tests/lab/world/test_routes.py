@@ -1,7 +1,5 @@
 """Request routing, also from one ingress to the other, as in a move that an earlier release has begun."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.lab.network.traffic import fetch, request

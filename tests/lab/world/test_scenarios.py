@@ -1,7 +1,5 @@
 """Scenarios, and the operator's scripted answers."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.lab.machines.person import ScriptedAnswers

@@ -1,7 +1,5 @@
 """Verdict, fingerprint and differences."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Deployments, ReplicaSets, Pods, quotas, endpoints and Leases."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The lab's worlds: their initial state, copies and credentials."""
 
-from __future__ import annotations
-
 import json
 import pickle
 from pathlib import Path

@@ -1,7 +1,5 @@
 """100,000 small files and one of 2 GB, and a kill before each change to a small volume. `make test-lab SUITE=volumes` runs this."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from pathlib import Path

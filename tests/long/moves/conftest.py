@@ -1,7 +1,5 @@
 """Each of these tests moves apps or whole homes in a lab of its own."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Calls between apps follow each move and each rollback, also to an app that is still planned."""
 
-from __future__ import annotations
-
 import itertools
 import shutil
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """All Secrets, tokens and kubeconfigs of the lab contain a canary. `migrate` must neither write nor print it."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """Ctrl-C while `migrate` is stopped at a crash point of the lab."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One app of each method moves with all apps of the plan around it, and comes back."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The other strategy: all apps stop, every machine becomes a Talos machine, and then everything starts there."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

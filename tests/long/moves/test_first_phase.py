@@ -1,7 +1,5 @@
 """`migrate advance` completes the first phase, or lists what is missing."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The commands of a rollback runbook, run by an operator after `migrate` ended during the outage."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

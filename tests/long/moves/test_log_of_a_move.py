@@ -1,7 +1,5 @@
 """The log of commands that use Kubernetes, Proxmox and programs, in `state/log.jsonl` and with `--verbose`."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Relays and entrances lose Pods or a node, or do not follow a switch, during a move and after it."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.commands.rehearsal.rehearse import rehearse

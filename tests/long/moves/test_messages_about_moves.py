@@ -1,7 +1,5 @@
 """Whole moves in the lab: who is told what, and what `migrate guard` finds afterwards."""
 
-from __future__ import annotations
-
 import json
 import multiprocessing
 import os

@@ -1,7 +1,5 @@
 """An app whose move has begun keeps its method until it is back at `planned`, even if the plan changes."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

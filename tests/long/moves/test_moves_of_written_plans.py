@@ -1,7 +1,5 @@
 """The homes of the lab move with the plan that `migrate init` has written for them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

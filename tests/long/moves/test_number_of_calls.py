@@ -1,7 +1,5 @@
 """`migrate preflight` reads each cluster once for all apps. A transition reads each object again."""
 
-from __future__ import annotations
-
 import json
 import multiprocessing
 import os

@@ -1,7 +1,5 @@
 """Homes without Argo CD: apps of Flux, Helm and `kubectl apply` move to Talos and back, with Traefik and ingress-nginx."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """`migrate rehearse` simulates the home that `migrate init` has read."""
 
-from __future__ import annotations
-
 import copy
 import json
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A missing permission is found before a machine is drained, and not while its Pods have no place to run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

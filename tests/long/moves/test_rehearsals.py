@@ -1,7 +1,5 @@
 """Rehearsals of an app without data and of one with data: moves, rollbacks, scenarios, kills and faults."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """`migrate` is killed while it prepares the namespace on the target. The rollback deletes the namespace only if it is empty."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

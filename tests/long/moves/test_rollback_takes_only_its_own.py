@@ -1,7 +1,5 @@
 """Another team uses the app's namespace on the target while the app is rolled back. The rollback keeps the team's objects and still completes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A rollback ends with the app on K3s, whatever has happened to it on Talos."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace

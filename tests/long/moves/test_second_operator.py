@@ -1,7 +1,5 @@
 """Only one operator can change the clusters at a time. The lock of a killed command is free."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Apps that share a namespace, a Secret or a claim move and roll back one at a time, in any order."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """`migrate advance` completes a plan with two phases. `migrate rollback` undoes them one by one."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

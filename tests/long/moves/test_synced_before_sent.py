@@ -1,7 +1,5 @@
 """The journal is synced to the disk before each request. strace shows the order of the system calls."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

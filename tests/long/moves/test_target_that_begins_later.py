@@ -1,7 +1,5 @@
 """The settings name only K3s. `migrate` creates the new cluster with `talosctl`, and moves an app to it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path

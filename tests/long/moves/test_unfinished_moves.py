@@ -1,7 +1,5 @@
 """An interrupted move is completed before anything else begins, above all if its app is down."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What was written on Talos is measured by `preflight` and before a rollback, and `status` shows it without a call to a cluster."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The first command of a migration, with wrong contexts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

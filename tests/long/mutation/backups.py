@@ -1,7 +1,5 @@
 """Mutations of the backups: their tags, their contents, their repository and their schedule."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.apps import volsync as storage_volsync

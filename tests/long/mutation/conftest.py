@@ -1,7 +1,5 @@
 """Mutation tests run only with `make test-lab`, because each one runs several complete moves."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

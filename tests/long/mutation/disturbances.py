@@ -3,8 +3,6 @@
 They use the lab's call hooks and events, as its scenarios do, so that they are part of a copy of the simulation. `migrate` itself is unchanged.
 """
 
-from __future__ import annotations
-
 from portkey_migrate.lab.faults import CallHook, add_hook, after_scaling
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.latency import RANGES

@@ -1,7 +1,5 @@
 """Mutations of the journal: what is recorded before a request, what a resumed step may change, and what a missing reply means."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

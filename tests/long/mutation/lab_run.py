@@ -3,8 +3,6 @@
 The lab and the commands are forked from the test process, so a mutation is active there too. The product itself has no flag or variable for this.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterator

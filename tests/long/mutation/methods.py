@@ -1,7 +1,5 @@
 """Mutations of what only some methods guarantee, and of an app with several members, a USB device and counted devices."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """A mutation removes one guarantee from `migrate`. A metric of the lab must then rise, unless other checks hide the mutation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Mutations of the order in which relays are switched."""
 
-from __future__ import annotations
-
 from tests.long.mutation.lab_run import LabRun
 from tests.long.mutation.mutation import DOWN, Metric, Mutation, change_recipe, change_rollback, without
 

@@ -1,7 +1,5 @@
 """Mutations of the task that takes local volumes to another machine of their cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

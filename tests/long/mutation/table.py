@@ -1,7 +1,5 @@
 """The table at the end of the suite. For each mutation it shows the metric that rose, and the checks that hide it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from textwrap import wrap
 

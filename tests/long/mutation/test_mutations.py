@@ -3,8 +3,6 @@
 Otherwise, a clean verdict of the lab would prove nothing.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

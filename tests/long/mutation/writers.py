@@ -1,7 +1,5 @@
 """Mutations of the rule that only one client writes to a volume, also during a rollback."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The checks before a K3s node is drained, and those of its etcd member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The steps on K3s' nodes and machines: what they change, and when they are complete."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A K3s cluster of three servers on Proxmox, in which each check passes until a test changes something."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The order in which a machine leaves K3s, which depends on the number of K3s servers."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.core import recipes

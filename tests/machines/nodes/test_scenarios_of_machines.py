@@ -1,7 +1,5 @@
 """What `make test-lab SUITE=migration` accepts as the end of a scenario: the expected check or step has found it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

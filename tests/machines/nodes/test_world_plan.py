@@ -1,7 +1,5 @@
 """The plan of a rehearsal: without the apps that the simulated clusters do not have."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A Proxmox API on loopback: the lab's hypervisor behind an HTTPS server."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import threading

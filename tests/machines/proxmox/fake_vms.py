@@ -1,7 +1,5 @@
 """VMs of Proxmox in memory, with the rules for edits of a configuration (facts/proxmox#detached-disks, facts/proxmox#new-volumes)."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The steps for the VM of a node, and the commands on its machine, against the lab: K3s' disk goes, Talos' disk comes, and back."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The steps that turn the VM of a K3s node into one for Talos, and back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, datetime

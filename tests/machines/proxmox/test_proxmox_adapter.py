@@ -1,7 +1,5 @@
 """The Proxmox adapter against an HTTPS server."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from http.server import BaseHTTPRequestHandler

@@ -1,7 +1,5 @@
 """The settings of Proxmox, and the reference from which its token is read."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Each VM needs a recent snapshot before an app moves."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Two control planes and a worker of a plan, before Talos is installed on them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -96,7 +94,7 @@ class Home:
                 return n > 0
             try:
                 context.systems[ref.system].send(change, seen, f"{n}")
-            except (Conflict, NoReply):
+            except Conflict, NoReply:
                 continue
             return True
         raise AssertionError(f"{step.name} did not succeed")

@@ -1,7 +1,5 @@
 """The nodes and addresses of a cluster, as the checks of Talos read them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """A `talosctl` that prints what the real one does (docs/facts/talos.md), and the machines that it talks to. It can also run in the lab."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass, field

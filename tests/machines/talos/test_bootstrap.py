@@ -1,7 +1,5 @@
 """The target does not exist until a task has created it. Until then commands connect only to the source."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

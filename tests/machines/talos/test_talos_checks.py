@@ -1,7 +1,5 @@
 """Each check of Talos passes when all is well, and fails in the situation that it is for."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The secrets of the new cluster, the configurations of its machines, and its etcd, through `talosctl`."""
 
-from __future__ import annotations
-
 import stat
 from dataclasses import replace
 from pathlib import Path

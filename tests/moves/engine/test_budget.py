@@ -1,7 +1,5 @@
 """When an automatic rollback begins. This depends on the budget that was left when the command began."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """The clusters are identified, confirmed by the operator and pinned. A pin can be replaced until a move has used it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The declarations in kinds/lifecycles/ decide which guards run, and no guard can be removed from them unnoticed."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from contextlib import nullcontext

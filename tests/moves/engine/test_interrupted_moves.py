@@ -1,7 +1,5 @@
 """Moves and rollbacks of a toy system that are interrupted. `tests/long/moves/test_each_request_disturbed.py` does that at each request."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """What the operator is told about writes that may be on Talos only."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Questions before an outage and before a rollback show measured values, and mark estimates as such."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

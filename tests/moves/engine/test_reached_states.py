@@ -1,7 +1,5 @@
 """Phase items, needs and repeated commands ask whether a subject has reached a state, not whether it is in exactly that state."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """`migrate preflight` records what it has measured, but never waits for another command."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace

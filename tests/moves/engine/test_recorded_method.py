@@ -1,7 +1,5 @@
 """An app whose move has begun continues with the recorded method, also in a rollback. The method in the plan may have changed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What a command says that moves something and is refused later, and that names a phase."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A phase is opened again when one of its apps was rolled back."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from types import SimpleNamespace
 from typing import Any

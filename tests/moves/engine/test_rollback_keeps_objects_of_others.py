@@ -1,7 +1,5 @@
 """A rollback deletes only objects whose uids the move has recorded. It keeps other objects with the same names."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.core.model import Ref

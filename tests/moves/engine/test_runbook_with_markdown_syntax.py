@@ -1,7 +1,5 @@
 """Names from a cluster cannot change the structure of the rollback runbook."""
 
-from __future__ import annotations
-
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.journal.rows import NewRow

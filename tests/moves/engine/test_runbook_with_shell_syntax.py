@@ -1,7 +1,5 @@
 """Operators paste commands of the rollback runbook into a shell. A name from a cluster must not run as a command there."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Steps that need several calls, steps without an undo, and steps for objects without a version."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 import pytest

@@ -1,7 +1,5 @@
 """An interrupted move is not rolled back because nobody can answer its question."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

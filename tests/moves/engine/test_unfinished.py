@@ -1,7 +1,5 @@
 """An outage does not begin while another app is down."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """What the engine does while it waits: it commits the results, reports the reason, and repeats failed reads."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """How much was written since the switchover. What cannot be measured is named, and prevents nothing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

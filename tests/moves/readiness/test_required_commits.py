@@ -1,7 +1,5 @@
 """The checks of the first phase pass after everything is committed. Otherwise, they show the lines to commit."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

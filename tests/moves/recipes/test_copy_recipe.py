@@ -1,7 +1,5 @@
 """The order of a rollback, for an app whose files are copied."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """The order of the steps of a handover, forward and back."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import chain
 

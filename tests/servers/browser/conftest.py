@@ -3,8 +3,6 @@
 They use the Chromium of the system and download no browser. If it is missing, the tests fail.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

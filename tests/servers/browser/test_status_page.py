@@ -1,7 +1,5 @@
 """The status page on phones and large screens, light and dark. The pictures are in .venv/pictures: look at them after a change."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable

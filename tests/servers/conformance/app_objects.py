@@ -1,7 +1,5 @@
 """The objects in two real clusters before a move: an app with a volume on the source, and an ingress address on both."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.core.model import App

@@ -5,8 +5,6 @@ with Supervisor() as supervisor:
     cluster.kubeconfig                                                                   for the administrator
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -3,8 +3,6 @@
 A version is replaced with the number of changes to its object, so the comparison detects a new version without a change.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, NamedTuple
 

@@ -4,8 +4,6 @@ These tests run only if their folder is named: with `make e2e SUITE=conformance`
 If a program is missing, the tests fail and name the command that installs it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass

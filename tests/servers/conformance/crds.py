@@ -4,8 +4,6 @@ The tests compare how the server handles any custom resource: generations, the s
 definitions of the real projects.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 _ANY_OBJECT: dict[str, Any] = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}

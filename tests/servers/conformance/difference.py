@@ -1,7 +1,5 @@
 """Runs a script on the real server and on the lab, and finds the first response that differs."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from tests.servers.conformance.comparison import Result, differences

@@ -1,7 +1,5 @@
 """A real etcd cluster on the loopback interface, asked through its JSON gateway."""
 
-from __future__ import annotations
-
 import json
 import time
 import urllib.error

@@ -4,8 +4,6 @@ The only Node is an object whose Lease is renewed, because the controller-manage
 volume is mapped, and no grace period is observed.
 """
 
-from __future__ import annotations
-
 import threading
 from datetime import UTC, datetime
 from types import TracebackType

@@ -4,8 +4,6 @@ If the supervisor is killed with SIGKILL, the kernel also kills the server. This
 server, so it uses only the standard library, and is started with -S -E.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

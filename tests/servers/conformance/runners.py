@@ -3,8 +3,6 @@
 The lab is called through `handle`, without its HTTPS server. The contract tests cover that server; here it would only take time.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import itertools

@@ -9,8 +9,6 @@ is a continue token of a list, and `<list configmaps N>` is the version of a lis
 values from its own responses, so a script has the same meaning on both.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass, field

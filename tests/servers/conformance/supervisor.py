@@ -8,8 +8,6 @@ Each line is a JSON object. Input: {"start": name, "argv": [...]} | {"stop": nam
 {"name", "code"}.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The contract tests, run on a real server with controllers."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

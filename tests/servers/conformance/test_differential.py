@@ -1,7 +1,5 @@
 """The real server and the lab get the requests that they once answered differently. Status, reason and all fields must be equal."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 After each action both have to agree on the error, the members, and whether writes are possible.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`migrate` runs against two real servers without Argo CD and VolSync. It reports what is missing and leaves nothing."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The real servers listen only on the loopback interface, and end together with the process that started them."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """After the controllers have finished, the real server and the lab contain the same objects."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 

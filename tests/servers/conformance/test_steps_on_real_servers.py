@@ -4,8 +4,6 @@ The order is that of the recipe. Steps of Argo CD, VolSync and Ceph are left out
 and deletes the objects of the staged sync itself.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The real servers of ntfy and Alertmanager, on the loopback interface. They have to be on the PATH."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess
@@ -36,7 +34,7 @@ def running(folder: Path, health: str, *command: str) -> Iterator[None]:
                 try:
                     get(health)
                     break
-                except (urllib.error.URLError, ConnectionError):
+                except urllib.error.URLError, ConnectionError:
                     time.sleep(0.02)
             yield
         finally:

@@ -1,7 +1,5 @@
 """The exports of a home in which everything moves at once, with the real restic."""
 
-from __future__ import annotations
-
 import json
 import mmap
 import os

@@ -1,7 +1,5 @@
 """Messages and silences, with the servers that people use."""
 
-from __future__ import annotations
-
 import json
 import time
 import urllib.request

@@ -1,7 +1,5 @@
 """The delete commands of a rollback runbook, run with the real kubectl. They delete only the recorded object."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

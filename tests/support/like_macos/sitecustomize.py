@@ -1,4 +1,4 @@
-"""With this folder in PYTHONPATH, each Python lacks the calls that Python 3.11 lacks on macOS, and refuses Linux' `struct flock`."""
+"""With this folder in PYTHONPATH, each Python lacks the calls that it lacks on macOS, and refuses Linux' `struct flock`."""
 
 import errno
 import fcntl
@@ -15,4 +15,5 @@ def _refusing_record_locks(descriptor, command, argument=0):
 
 
 fcntl.fcntl = _refusing_record_locks
-del os.O_DIRECT, os.O_PATH, os.O_TMPFILE, os.fdatasync, os.listxattr, os.pidfd_open, os.sched_getaffinity, os.waitid, select.epoll
+del os.O_DIRECT, os.O_PATH, os.O_TMPFILE, os.fdatasync, os.listxattr, os.sched_getaffinity, select.epoll
+vars(os).pop("pidfd_open", None)  # portable builds for Linux lack it too

@@ -1,7 +1,5 @@
 """The commands on the machines of K3s. Each runs in a real shell, with the folders of a test instead of /var, /etc and /run."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import subprocess

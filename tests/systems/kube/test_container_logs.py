@@ -1,7 +1,5 @@
 """The end of a container's log is returned without secrets."""
 
-from __future__ import annotations
-
 import base64
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """Credentials of a cluster stay in memory, and are renewed before they expire."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

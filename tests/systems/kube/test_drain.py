@@ -1,7 +1,5 @@
 """The Pods that a drain moves, and the requests that move them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

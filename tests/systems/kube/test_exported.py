@@ -1,7 +1,5 @@
 """K3s as it was exported, after its end."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The kinds of a cluster come from its own discovery."""
 
-from __future__ import annotations
-
 import base64
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """The objects in a namespace, of each kind that the server offers."""
 
-from __future__ import annotations
-
 import pytest
 
 from portkey_migrate.core.errors import Unreachable

@@ -1,7 +1,5 @@
 """Questions to a cluster that are not about one object: permissions, dry runs and requests to a Pod."""
 
-from __future__ import annotations
-
 import io
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Reads and watches of the Kubernetes adapter, and its errors."""
 
-from __future__ import annotations
-
 import json
 import socket
 from http.server import BaseHTTPRequestHandler

@@ -1,7 +1,5 @@
 """Writes of the Kubernetes adapter: their content, their preconditions and the meaning of the reply."""
 
-from __future__ import annotations
-
 import base64
 import json
 import socket

@@ -1,17 +1,19 @@
 """Verification of the API server: through a proxy, with another name, and after a redirect."""
 
-from __future__ import annotations
-
 import base64
 import json
 import socket
 import socketserver
 import threading
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 
 from portkey_migrate.systems.kube.http_client import HttpClient, RequestFailed
 from portkey_migrate.systems.local.real import RealTransport
@@ -97,6 +99,34 @@ def test_certificate_must_match_the_server_name_in_the_kubeconfig(server: Server
         with pytest.raises(RequestFailed, match="CERTIFICATE_VERIFY_FAILED"):
             client.call("GET", "/", timeout=5)
         assert server.tokens == []
+    client.close()
+
+
+def plain_certificate(name, key, authority_key, extension):
+    """A certificate in PEM with one extension, so without key identifiers and key usages."""
+    builder = x509.CertificateBuilder(
+        issuer_name=x509.Name.from_rfc4514_string("CN=authority"),
+        subject_name=x509.Name.from_rfc4514_string(f"CN={name}"),
+        public_key=key.public_key(),
+        serial_number=x509.random_serial_number(),
+        not_valid_before=datetime(2020, 1, 1, tzinfo=UTC),
+        not_valid_after=datetime(2120, 1, 1, tzinfo=UTC),
+    )
+    return builder.add_extension(extension, critical=True).sign(authority_key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+
+
+def test_authority_without_key_identifier_and_key_usage_is_accepted_as_by_kubectl(server, tmp_path):
+    authority_key = ec.generate_private_key(ec.SECP256R1())
+    key = ec.generate_private_key(ec.SECP256R1())
+    authority = plain_certificate("authority", authority_key, authority_key, x509.BasicConstraints(ca=True, path_length=None))
+    certificate = plain_certificate("k3s", key, authority_key, x509.SubjectAlternativeName([x509.DNSName("kubernetes")]))
+    private = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    (tmp_path / "server.pem").write_bytes(certificate + private)
+    server.tls.load_cert_chain(tmp_path / "server.pem")
+
+    client = wire(server, tmp_path, **{"tls-server-name": "kubernetes", "certificate-authority-data": base64.b64encode(authority).decode()})
+
+    assert client.call("GET", "/", timeout=5).ok
     client.close()
 
 

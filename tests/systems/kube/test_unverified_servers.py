@@ -1,7 +1,5 @@
 """A server without TLS verification gets no credentials, unless the operator accepted it and the journal records that."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A command of the plan gets the kubeconfigs of both clusters, and none of their secrets is shown."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

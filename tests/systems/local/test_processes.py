@@ -1,16 +1,15 @@
 """Commands as real processes: their output, their end, and what is left if `migrate` ends before them."""
 
-from __future__ import annotations
-
 import os
-import select
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
+import psutil
 import pytest
 
 from portkey_migrate.commands.session.commands import Commands
@@ -21,7 +20,7 @@ from portkey_migrate.systems.local import real
 from portkey_migrate.systems.local.real import RealClock, RealRun
 from tests.support.console import TOKEN, Console
 
-pytestmark = pytest.mark.world("subprocess")
+pytestmark = pytest.mark.world("subprocess", "sleep")
 
 
 def python(code: str) -> list[str]:
@@ -38,13 +37,14 @@ def run(code: str, timeout: float = 60.0, stop_at: str = "") -> tuple[CommandRes
 def has_ended(pid: int) -> bool:
     """Whether the process ends within some seconds: the kernel needs a moment to end a killed one."""
     try:
-        process = os.pidfd_open(pid)
-    except ProcessLookupError:
+        process = psutil.Process(pid)
+        for _ in range(400):
+            if process.status() == psutil.STATUS_ZOMBIE:
+                return True
+            time.sleep(0.05)
+    except psutil.NoSuchProcess:
         return True
-    try:
-        return bool(select.select([process], [], [], 20.0)[0])
-    finally:
-        os.close(process)
+    return False
 
 
 def test_output_is_passed_on_by_line() -> None:
@@ -61,7 +61,8 @@ def test_unknown_program_has_the_exit_status_of_a_shell() -> None:
 def test_interrupted_command_gets_time_to_end() -> None:
     # A process inherits an ignored SIGINT, for example from a job in the background.
     handler = "import signal, time\nsignal.signal(signal.SIGINT, signal.default_int_handler)\n"
-    code = handler + "try:\n  print('ready', flush=True)\n  time.sleep(60)\nexcept KeyboardInterrupt:\n  print('cleaned up')"
+    # Python handles a signal that arrives just before a sleep only after it, so the sleeps are short.
+    code = handler + "try:\n  print('ready', flush=True)\n  while True: time.sleep(0.05)\nexcept KeyboardInterrupt:\n  print('cleaned up')"
     result, lines = run(code, stop_at="ready")
     assert (result.code, lines) == (130, ["ready", "cleaned up"])
 

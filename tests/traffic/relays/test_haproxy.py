@@ -1,7 +1,5 @@
 """The configurations of relay and entrance, with the real HAProxy on loopback addresses."""
 
-from __future__ import annotations
-
 import base64
 import select
 import shutil

@@ -1,7 +1,5 @@
 """The order in which recipes switch relays: wherever a move or its rollback stops, no connection can circle."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import chain
 from types import SimpleNamespace

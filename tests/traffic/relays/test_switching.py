@@ -1,7 +1,5 @@
 """The requests that switch the ReplicaSet and the Pods of a relay."""
 
-from __future__ import annotations
-
 import copy
 from dataclasses import replace
 from types import SimpleNamespace

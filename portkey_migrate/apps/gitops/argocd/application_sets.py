@@ -3,8 +3,6 @@
 See facts/argo-cd#an-applicationset-for-applications-that-exist.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from copy import deepcopy

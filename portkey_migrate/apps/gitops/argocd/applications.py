@@ -1,7 +1,5 @@
 """What an Application of Argo CD says: its sources, its sync policy, and its errors."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any

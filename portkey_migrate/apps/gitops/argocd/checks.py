@@ -1,7 +1,5 @@
 """Checks of Argo CD: whether its sync stays paused, and what it would change when the sync is resumed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Copies from one Argo CD to the other. The task `copy-applications` gives Talos the apps of K3s without starting any."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -6,8 +6,6 @@ An Application deploys one app, a part of it, or several apps.
 sync is resumed, Argo CD takes 92-165 s to act on it, or 0.4 s if the same patch requests a refresh.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any

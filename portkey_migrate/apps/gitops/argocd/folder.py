@@ -1,7 +1,5 @@
 """Talos' folder for Argo CD: a root Application, and the Applications, ApplicationSets and AppProjects of what has moved."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
@@ -293,5 +291,7 @@ def _finds(deployer: Object, url: str, top: PurePosixPath) -> Iterator[bool]:
             yield PurePosixPath(source["path"]).is_relative_to(top) or bool(searches and top.is_relative_to(source["path"]))
         files = (f"{top}/{name}.yaml" for name in ("kustomization", "application/argocd/app"))
         yield any(fnmatchcase(file, entry["path"]) for file in files for entry in source.get("files") or ())
-        matching = [entry for entry in source.get("directories") or () if all(map(fnmatchcase, top.parts, PurePosixPath(entry["path"]).parts))]
+        matching = [
+            entry for entry in source.get("directories") or () if all(map(fnmatchcase, top.parts, PurePosixPath(entry["path"]).parts, strict=False))
+        ]
         yield bool(matching) and not top.name.startswith(".") and {"path": str(top), "exclude": True} not in matching

@@ -1,7 +1,5 @@
 """The lines with which the operator lets an Application leave a field alone. They repeat no key that its manifest has."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.gitops.argocd.applications import RESPECT_IGNORED

@@ -1,7 +1,5 @@
 """What the file of an Application, an ApplicationSet or an AppProject may have. An inline setting can be secret, unless the repository has it."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

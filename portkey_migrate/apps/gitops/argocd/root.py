@@ -1,7 +1,5 @@
 """The root Application of Talos, which deploys Talos' own folder in Git."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.gitops.argocd import application_sets, folder

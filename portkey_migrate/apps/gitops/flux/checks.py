@@ -1,7 +1,5 @@
 """Checks of Flux: whether it can take an app over on Talos, stays suspended, and what it changes when it is resumed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.gitops.flux.objects import RELEASE, SUSPEND, is_source, named_by, progress_of, variables_of

@@ -1,7 +1,5 @@
 """Flux, as recipes see it. A Kustomization deploys one app or several, and can contain HelmReleases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from portkey_migrate.apps.gitops.engine import GitOps, objects_on_talos

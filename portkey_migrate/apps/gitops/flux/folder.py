@@ -1,7 +1,5 @@
 """Talos' own folder for Flux: a root, and a Kustomization for each one of K3s from which Talos gets something."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping

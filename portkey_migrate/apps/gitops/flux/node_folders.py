@@ -1,7 +1,5 @@
 """The check that refuses a folder of a node that Flux mounts, with the objects that make a claim of it."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.pods.folder_mounts import change_of_definition
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.checks import check

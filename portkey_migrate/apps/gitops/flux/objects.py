@@ -1,7 +1,5 @@
 """Reads the objects of Flux: what they have applied, what they need, and whether they are ready."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.core.cluster.conditions import condition_of

@@ -1,7 +1,5 @@
 """What a Kustomization of K3s becomes on Talos: it keeps the owner's path, and patches take out what Talos must not get from there."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The platform in Talos' folder for Flux: a HelmRelease for each chart that only the plan had, and what Flux needs before it can read Git."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, named_by, source_of

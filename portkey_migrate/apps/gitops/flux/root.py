@@ -1,7 +1,5 @@
 """The steps of `git-takes-over` for Flux, and what Talos' root deploys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.copies.copying import StepOnTalos

@@ -3,8 +3,6 @@
 A parent Kustomization removes only fields that `kubectl` has set, so a suspension by `migrate` stays (facts/flux#suspending).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of

@@ -1,7 +1,5 @@
 """The check that follows the downloads of the charts, while K3s still runs."""
 
-from __future__ import annotations
-
 from portkey_migrate.apps.platform.charts.comparison import losses
 from portkey_migrate.apps.platform.charts.obstacles import obstacles
 from portkey_migrate.apps.platform.charts.renderings import Rendering

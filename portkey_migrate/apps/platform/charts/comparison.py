@@ -1,7 +1,5 @@
 """How a release on Talos would differ from the one that K3s runs, for no reason that the plan gives."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from portkey_migrate.apps.copies.copying import DEFINITION

@@ -1,7 +1,5 @@
 """The fields in which an object of a chart differs from the same object on a cluster. A field's name never has one of its values."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What would make Helm refuse a release: a kind that nothing has defined before, or an object that an earlier task has made."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.copies.copying import DEFINITION

@@ -1,7 +1,5 @@
 """Keeps the passwords that a chart generates. Most charts keep a Secret that exists, and any other gets the values of K3s back afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace

@@ -1,7 +1,5 @@
 """The objects that one command of the plan would install, and which of their fields the chart generates or the plan overrides."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """What can be known about the copy of the platform before it runs, and the comparison of both clusters before K3s ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from posixpath import normpath

@@ -1,7 +1,5 @@
 """Compares both clusters over all kinds before K3s ends. It names each object that Talos lacks although no reason keeps it on K3s."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

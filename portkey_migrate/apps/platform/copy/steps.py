@@ -1,7 +1,5 @@
 """The steps that copy one object of the platform, and wait until the copy works. A rollback leaves the copies in place."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, ClassVar
 

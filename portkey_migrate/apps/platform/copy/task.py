@@ -4,8 +4,6 @@ Custom resources come before the workloads, because a Pod can need the Secret of
 request until their Pods run. Nothing is waited for before that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from portkey_migrate.apps.copies.platform_records import Records, drift_of_copy, read_records

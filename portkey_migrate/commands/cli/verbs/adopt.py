@@ -1,7 +1,5 @@
 """`migrate adopt`."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import options, run_command, subjects

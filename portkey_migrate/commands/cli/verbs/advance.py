@@ -1,7 +1,5 @@
 """`migrate advance`."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import completion, options, run_command, subjects

@@ -1,7 +1,5 @@
 """`migrate finish`."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import click

@@ -1,7 +1,5 @@
 """`migrate guard`."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """`migrate history`."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import click

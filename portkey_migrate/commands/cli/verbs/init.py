@@ -1,7 +1,5 @@
 """`migrate init`."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import click

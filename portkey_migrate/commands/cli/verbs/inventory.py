@@ -1,7 +1,5 @@
 """`migrate inventory`."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command

@@ -1,7 +1,5 @@
 """`migrate lab`."""
 
-from __future__ import annotations
-
 import re
 import sys
 

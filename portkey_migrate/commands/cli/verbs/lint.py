@@ -1,7 +1,5 @@
 """`migrate lint`. The loader raises the faults, so this verb shows only warnings."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import options, plan_duration, printing, run_command

@@ -1,7 +1,5 @@
 """`migrate pin`."""
 
-from __future__ import annotations
-
 from datetime import UTC
 
 import click

@@ -1,7 +1,5 @@
 """`migrate plan`."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import options, plan_duration, printing, run_command, subjects

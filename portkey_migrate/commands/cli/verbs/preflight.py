@@ -1,7 +1,5 @@
 """`migrate preflight`."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import journal_status, options, plan_duration, printing, run_command, subjects

@@ -1,7 +1,5 @@
 """`migrate refresh`."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import options, run_command

@@ -1,7 +1,5 @@
 """`migrate rehearse`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

@@ -1,7 +1,5 @@
 """`migrate resolve`."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import click

@@ -1,7 +1,5 @@
 """The permissions that the plan needs, from the list that `permissions-suffice` asks for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`migrate rollback`."""
 
-from __future__ import annotations
-
 import os
 
 import click

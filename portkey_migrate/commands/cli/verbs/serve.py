@@ -1,7 +1,5 @@
 """`migrate serve`."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, progress_output, run_command

@@ -1,7 +1,5 @@
 """`migrate state`."""
 
-from __future__ import annotations
-
 import getpass
 from pathlib import Path
 from typing import Any

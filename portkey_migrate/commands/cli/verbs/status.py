@@ -1,7 +1,5 @@
 """`migrate status`."""
 
-from __future__ import annotations
-
 import click
 
 from portkey_migrate.commands.cli import journal_status, options, printing, subjects

@@ -1,7 +1,5 @@
 """`migrate try`."""  # noqa: N999 (each file has the name of its verb, and `root.py` imports it by that text)
 
-from __future__ import annotations
-
 import re
 
 import click

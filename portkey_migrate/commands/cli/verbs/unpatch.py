@@ -1,7 +1,5 @@
 """`migrate unpatch`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """Fits a page with any number of findings on one screen. What is left out is counted, and `-o wide` shows it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from enum import Enum, auto
 from textwrap import shorten

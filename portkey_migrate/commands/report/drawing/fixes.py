@@ -1,7 +1,5 @@
 """Draws advice for the operator. Prose is folded; a command or a line to commit stays on one line."""
 
-from __future__ import annotations
-
 import re
 
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line

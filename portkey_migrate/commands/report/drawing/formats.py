@@ -1,7 +1,5 @@
 """The output formats of `-o`. Each imports its libraries when it is used, because `status` has to start fast."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from portkey_migrate.commands.report.drawing.pages import Page, escaped, shown

@@ -3,8 +3,6 @@
 This module chooses the widths of columns, and shows a column that does not fit below its row, because rich would cut names to make a table fit.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from itertools import groupby
@@ -156,7 +154,7 @@ def _label(column: Column) -> str:
 def _row(texts: Sequence[str], wide: Sequence[int], total: int) -> list[str]:
     """A row with folded cells is a grid of its own, because rich has no cells that span columns, for rules and for texts below a row."""
     if all(cell_len(cell) <= width for cell, width in zip(texts, wide, strict=True)):  # a grid takes 1 ms, and `status` has up to 200 rows
-        return [f" {(' ' * _GAP).join(map(set_cell_size, texts, wide))}".rstrip()]
+        return [f" {(' ' * _GAP).join(map(set_cell_size, texts, wide, strict=True))}".rstrip()]
     grid = rich.table.Table.grid(*(rich.table.Column(width=width) for width in wide), padding=(0, _GAP, 0, 0), collapse_padding=False, pad_edge=True)
     grid.add_row(*(Text(joined(cell, total // 2)) for cell in texts))
     lines = renderer().render_lines(grid, renderer().options.update_width(_width(wide) + _GAP), pad=False)

@@ -1,7 +1,5 @@
 """Markdown, for a ticket, a wiki or a pull request. Commands are formatted as code, so that they can be copied."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

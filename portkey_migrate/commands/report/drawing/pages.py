@@ -4,8 +4,6 @@ The text of a block is one line and may come from outside: `formats.render` esca
 escaped, so text from outside must not go there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple, Protocol
 

@@ -1,7 +1,5 @@
 """An output stream with its width, colours and symbols, and the consoles of rich that write for it."""
 
-from __future__ import annotations
-
 import os
 from functools import cache
 from typing import IO, Any, NamedTuple
@@ -56,6 +54,6 @@ def terminal_of(stream: IO[str]) -> Terminal:
 def _shows_symbols(stream: IO[str]) -> bool:
     try:
         "✔◐‖→".encode(getattr(stream, "encoding", None) or "ascii")
-    except (LookupError, UnicodeEncodeError):
+    except LookupError, UnicodeEncodeError:
         return False
     return True

@@ -1,7 +1,5 @@
 """Times and short texts for screens: `2m 14s (limit 3m)`, `14:02:07`, `Sat 28 Nov 14:06`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime, tzinfo
 from typing import Any

@@ -1,7 +1,5 @@
 """What each step and check means to an operator. The short progress shows one line for the rows that follow each other and have the same title."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Undo, step_of

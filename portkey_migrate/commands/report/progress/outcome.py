@@ -1,7 +1,5 @@
 """The result of a command that moves something."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import tzinfo
 from typing import Any, NamedTuple

@@ -1,11 +1,9 @@
 """The long form of the progress, for a pipe and for `-o wide`: a line for each step, check, wait and outage. Questions stand between them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from datetime import datetime, tzinfo
-from typing import TypeVar, cast
+from typing import cast
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Line, Lines, complete, shown
@@ -15,7 +13,6 @@ from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.trials import TASK_PREFIX, tried_app
 from portkey_migrate.core.text import count, duration
 
-_Event = TypeVar("_Event", bound=Event)
 _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 #: A wait is shown after this number of seconds. Most waits are shorter.
 FIRST_WAIT = 2.0
@@ -193,9 +190,9 @@ class Progress:
         return [] if event.get("repeated") else [f"  {event['text']}"]
 
 
-def escaped(event: _Event) -> _Event:
+def escaped[E: Event](event: E) -> E:
     """Escapes text from outside, so that every mark in a line comes from `migrate`."""
-    return cast("_Event", {key: shown(value) if isinstance(value, str) else value for key, value in event.items()})
+    return cast("E", {key: shown(value) if isinstance(value, str) else value for key, value in event.items()})
 
 
 def _has_runbook(subject: str) -> bool:

@@ -3,8 +3,6 @@
 A pipe gets `app/notes is protected` instead, which scripts can search for.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 

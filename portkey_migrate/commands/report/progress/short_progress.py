@@ -3,8 +3,6 @@
 Each line names its subject, so that subjects can move in parallel. `progress.py` has the long form, with a line for each step.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 A fact without a recorded check is shown as unknown or left out, and an estimate is marked as one.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, tzinfo
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`migrate history`: every move with its time, operator and result; with the steps that have failed or have no result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from itertools import chain

@@ -1,7 +1,5 @@
 """The next commands to type: the one that continues and the one that rolls back, each with what it does."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from portkey_migrate.commands.report.status.app_facts import WAITS_FOR_TALOS

@@ -1,7 +1,5 @@
 """The open warnings in `migrate status`. Other commands show each of them only once."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which cluster serves an app, and how it can be rolled back, from the effects that the journal has recorded. Nothing here queries a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime, tzinfo

@@ -1,7 +1,5 @@
 """`migrate status` and `migrate report`. They use only the journal."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, tzinfo

@@ -1,7 +1,5 @@
 """Turns a snapshot of the journal into a Report. The same snapshot and time always give the same page."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo

@@ -1,7 +1,5 @@
 """`migrate status app NAME`: everything that the journal knows about one subject."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words

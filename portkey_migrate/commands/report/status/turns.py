@@ -1,7 +1,5 @@
 """Tells what is due in the plan from what only came too early, which must not decide what `migrate status` recommends."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 

@@ -4,8 +4,6 @@ The kinds `announcement`, `downtime` and `rollback` are for users of the apps: t
 `problem` are for the operator. None contains text from a cluster, which could contain a secret.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 It contains what the journal has recorded and what the plan says. What neither knows is shown as unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -1,7 +1,5 @@
 """The text of `migrate report`, which the operator sends to the team as it is. It counts what it does not list."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 

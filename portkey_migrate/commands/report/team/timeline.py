@@ -1,7 +1,5 @@
 """The timeline of the team's page: when each phase, app and node was moved, and when users were down. Positions are percentages of its width."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
 from itertools import pairwise

@@ -3,8 +3,6 @@
 These texts name no cluster, state or step. `tell:` in the plan says what users notice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """`migrate state backup`: sets the passphrase of the copies, and makes one now."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

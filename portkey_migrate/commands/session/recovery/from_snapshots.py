@@ -4,8 +4,6 @@ The restored K3s has the fences, relays and stopped apps of that time. So the jo
 usual rollbacks without Talos do the rest. A repeated command continues, and never restores the VMs a second time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -444,7 +442,7 @@ class FromSnapshots:
 def _problem(id_: str, attempt: Callable[[], object]) -> str:
     try:
         attempt()
-    except (Interrupted, Locked):
+    except Interrupted, Locked:
         raise
     except MigrateError as error:
         return error.what if id_ in error.what else f"{id_}: {error.what}"

@@ -1,7 +1,5 @@
 """Makes the encrypted copies of the journal, and stores them in the clusters, in the repository for exports, or in a file."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable, Iterable

@@ -3,8 +3,6 @@
 Afterwards it compares each subject of the restored journal with the clusters, and says what comes next.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import suppress

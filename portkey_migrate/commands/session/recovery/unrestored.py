@@ -1,7 +1,5 @@
 """Keeps commands away from the subjects whose state a restored journal does not know."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import NotRestored

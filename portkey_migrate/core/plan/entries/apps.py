@@ -1,7 +1,5 @@
 """The model of `phases/apps.yaml`."""
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, Any, Literal
 

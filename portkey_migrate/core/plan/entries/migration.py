@@ -1,7 +1,5 @@
 """The model of `phases/migration.yaml`."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from ipaddress import ip_address, ip_interface
 from typing import Annotated, Any, Literal
@@ -34,7 +32,7 @@ from portkey_migrate.core.plan.faults import did_you_mean
 def _timezone(text: str) -> str:
     try:
         ZoneInfo(text)
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         raise ValueError(f"unknown time zone{did_you_mean(text, available_timezones())}") from None
     return text
 

@@ -1,7 +1,5 @@
 """The model of the file of a phase, `phases/N-name.yaml`."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field

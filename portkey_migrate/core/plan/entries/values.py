@@ -1,7 +1,5 @@
 """The types of values that several files of a plan have, and the base class of their entries."""
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, Any
 

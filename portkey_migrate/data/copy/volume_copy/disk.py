@@ -138,7 +138,7 @@ def copy_contents(source: bytes, destination: bytes, *, sync: bool = True) -> No
 
 
 def _copy_piece(old: int, new: int, length: int, offset: int) -> int:
-    with contextlib.suppress(OSError):  # for example between two file systems
+    with contextlib.suppress(OSError, AttributeError):  # for example between two file systems, or with a portable build of Python
         if copied := os.copy_file_range(old, new, length, offset, offset):  # XFS and Btrfs share the blocks
             return copied
     data = read(old, min(length, _PIECE), offset)

@@ -4,8 +4,6 @@ Each engine has one file with a function for each action. `login` tries the user
 (facts/databases#logins), so no password leaves the container.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from importlib.resources import files
 from importlib.resources.abc import Traversable

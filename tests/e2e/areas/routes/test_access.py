@@ -195,7 +195,7 @@ def through_entrance(address, port, server_name, certificate, patience):
             with context.wrap_socket(plain, server_hostname=server_name) as connection, connection.makefile("rb") as incoming:
                 connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
                 body = incoming.read().partition(b"\r\n\r\n")[2]
-        except (ssl.SSLError, ConnectionError, TimeoutError):
+        except ssl.SSLError, ConnectionError, TimeoutError:
             return None
     return json.loads(body) if body else None
 

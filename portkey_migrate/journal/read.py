@@ -8,7 +8,7 @@ import json
 import re
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import lru_cache
@@ -130,10 +130,12 @@ def reading_as_stored(path: Path) -> Iterator[sqlite3.Connection]:
 def _connect(path: Path) -> sqlite3.Connection:
     db = sqlite3.connect(file.uri(path, "mode=ro"), uri=True, isolation_level=None, timeout=1.0)
     try:
-        db.execute("BEGIN")
-        db.execute("SELECT 1 FROM meta").fetchone()
+        with ExitStack() as on_error:
+            on_error.callback(db.close)
+            db.execute("BEGIN")
+            db.execute("SELECT 1 FROM meta").fetchone()
+            on_error.pop_all()
     except sqlite3.OperationalError:
-        db.close()
         wal = path.with_name(path.name + "-wal")
         if wal.exists() and wal.stat().st_size:
             raise

@@ -1,6 +1,7 @@
 """A command of a task runs once. After an interruption `done` decides whether it has to run again."""
 
 import sqlite3
+from contextlib import closing
 
 import pytest
 
@@ -34,7 +35,7 @@ def test_attempt_is_on_disk_before_the_command_runs(console: Console) -> None:
     recorded: list[tuple[int, str]] = []
 
     def read_journal() -> None:
-        with sqlite3.connect(f"file:{console.state / 'journal.db'}?mode=ro", uri=True) as db:
+        with closing(sqlite3.connect(f"file:{console.state / 'journal.db'}?mode=ro", uri=True)) as db:
             recorded.extend(db.execute("SELECT attempt, undo FROM rows WHERE name = 'run:install-cilium'"))
 
     console.machine.before_run = read_journal

@@ -55,7 +55,7 @@ def test_reader_without_a_journal_finds_nothing(state):
 
 
 @pytest.mark.strace
-def test_failed_sync_ends_all_writes(state, tmp_path):
+def test_failed_sync_ends_all_writes(tmp_path):
     """Only one sync fails. The next one would succeed, although the disk may have lost the first commit."""
     code = """
         from portkey_migrate.core.errors import JournalUnwritable
@@ -69,10 +69,11 @@ def test_failed_sync_ends_all_writes(state, tmp_path):
     """
     trace = tmp_path / "trace"
     strace = ["strace", "-o", str(trace), "-e", "trace=fsync,fdatasync,getppid"]
-    assert start_process(code, tmp_path / "healthy", before=strace).communicate()[0] == ""
+    for name in ("first", "second"):  # the user's first journal takes more syncs
+        assert start_process(code, tmp_path / name, before=strace).communicate()[0] == ""
     before, _, after = trace.read_text().rpartition("getppid")
     sync = re.findall("fsync|fdatasync", after)[0]  # depends on the build of SQLite
-    out, _ = start_process(code, state, before=[*strace, f"--inject={sync}:error=EIO:when={before.count(sync) + 1}"]).communicate()
+    out, _ = start_process(code, tmp_path / "failing", before=[*strace, f"--inject={sync}:error=EIO:when={before.count(sync) + 1}"]).communicate()
     assert out.splitlines() == ["source 10 disk I/O error", "target 10 disk I/O error"]
 
 

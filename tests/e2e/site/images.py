@@ -81,8 +81,10 @@ class Layer:
             self.copy_libraries(*linked)
 
     def copy_libraries(self, *linked):
-        unpacked = {"LD_LIBRARY_PATH": f"{self.root}/usr/lib/x86_64-linux-gnu"} if self.root else {}
-        listed = subprocess.run(["ldd", *linked], env=os.environ | unpacked, capture_output=True, text=True, check=False).stdout
+        """Takes Debian's libraries first. This machine's ld.so.conf can name others, which a program would not find in the image."""
+        unpacked = [f"{self.root}/usr/lib/x86_64-linux-gnu"] if self.root else []
+        environment = os.environ | {"LD_LIBRARY_PATH": ":".join([*unpacked, "/lib/x86_64-linux-gnu"])}
+        listed = subprocess.run(["ldd", *linked], env=environment, capture_output=True, text=True, check=False).stdout
         for library in sorted(set(re.findall(r"(/\S+) \(0x", listed))):
             self.add(library, Path(library).read_bytes())
 

@@ -8,7 +8,7 @@ import os
 import sqlite3
 import stat
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
@@ -39,10 +39,19 @@ NETWORK: Final = frozenset((
 
 
 def path_of(state: Path) -> Path:
-    """The path of the journal. Raises `UnsafeFile` if `state` or its folder of rollback runbooks is behind a symbolic link."""
+    """The path of the journal. Raises `UnsafeFile` if `state` or its folder of rollback runbooks is behind a symbolic link.
+
+    Refuses a `state` that this user may not enter, because `Path.exists` would say that there is no journal.
+    """
     for folder in (state, state / "undo"):
         state_files.refuse_linked_folder(folder)
-    return state / NAME
+    path = state / NAME
+    try:
+        with suppress(FileNotFoundError, NotADirectoryError):
+            path.lstat()
+    except OSError as fault:
+        raise read_error(path, fault) from None
+    return path
 
 
 def uri(path: Path, options: str) -> str:

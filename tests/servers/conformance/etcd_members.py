@@ -63,7 +63,8 @@ class RealEtcd:
             with urllib.request.urlopen(request, timeout=timeout) as reply:  # noqa: S310 (loopback)
                 return json.loads(reply.read())
         except urllib.error.HTTPError as error:
-            raise EtcdRefused(json.loads(error.read()).get("message", "")) from None
+            with error:
+                raise EtcdRefused(json.loads(error.read()).get("message", "")) from None
         except OSError as error:
             raise EtcdRefused(f"no answer: {error}") from None
 

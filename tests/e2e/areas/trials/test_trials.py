@@ -80,7 +80,7 @@ def test_app_with_a_database_passes_on_its_data_and_the_move_has_nothing_of_the_
         finally:
             forward.terminate()
     assert "passed, with a start in" in case.migrate("status")
-    assert "The trial of app/wiki passed, with a start in" in case.migrate("advance app wiki", answer=lambda _: "y")
+    assert "Its last trial passed, with a start in" in case.migrate("advance app wiki", answer=lambda _: "y")
     assert "namespace/pm-try-wiki" not in leftovers(case)
     assert case.served_by("http://wiki.home.arpa/") == "cellar"
     assert of_trial not in ask("GET", "http://wiki.home.arpa/ids").content["ids"]

@@ -141,7 +141,7 @@ def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
     (folder / "env").write_text(refuses_proxies)
     output = case.migrate("try app drafts -y", status=3)
     assert "answers 400; K3s answers 200" in output
-    assert "list of trusted proxies" in output
+    assert "trusted proxies" not in output  # both clusters have the same Pod CIDR, so that list is not the cause
 
     assert case.json("status app drafts")["apps"][0]["trial"] == {"result": "failed", "startSeconds": None}
     assert "did not work in its last trial" in case.migrate("advance app drafts --no-input", status=2)

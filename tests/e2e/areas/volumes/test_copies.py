@@ -97,7 +97,7 @@ def test_copy_pods_outlast_the_passes_and_a_killed_one_is_reported(case, request
         os.kill(program_of(receivers["index"], "receive"), signal.SIGCONT)
         said = move.result()
 
-    assert re.search(r"copy-again:source/pictures: [^:]*source [^:]*signal 9", said)
+    assert "copy-again:source/pictures: its Pod on K3s was killed by signal 9" in said
     assert "s, copy " in said
     assert started_copy_pods(case) == [3, 3]
     assert (target.volume_folder("album", "pictures") / "first.jpg").read_text() == "a picture"

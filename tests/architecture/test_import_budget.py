@@ -59,7 +59,7 @@ def test_modules_that_are_named_here_exist() -> None:
 
 
 def third_party_libraries(modules: set[str]) -> set[str]:
-    standard = {*sys.stdlib_module_names, "_missing_stdlib_info"}  # Python's build generates the last one, and does not list it
+    standard = {*sys.stdlib_module_names, "_missing_stdlib_info"}  # part of Python, although the list omits it
     return {name.split(".")[0] for name in modules} - standard - {"portkey_migrate"}
 
 

@@ -13,7 +13,7 @@ import pytest
 from portkey_migrate.core.errors import JournalUnusable, JournalUnwritable, MigrateError, NewerSchema, NotAJournal, OtherEnvironment, Unreachable
 from portkey_migrate.journal import file, state_files
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.journal.read import load
+from portkey_migrate.journal.read import _connect, load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
 from tests.support.fake_clock import ticking_clock
@@ -272,3 +272,23 @@ def test_folder_of_another_user_is_not_taken_for_an_empty_one(state, monkeypatch
         look(state)
 
     assert refusal.value.why == "Permission denied"
+
+
+def test_connection_to_a_file_that_is_no_database_is_closed(tmp_path, monkeypatch):
+    path = tmp_path / "journal.db"
+    path.write_text("not a database" * 100)
+    connections = []
+    real_connect = sqlite3.connect
+
+    def connect(*arguments, **options):
+        connections.append(real_connect(*arguments, **options))
+        return connections[-1]
+
+    monkeypatch.setattr(sqlite3, "connect", connect)
+
+    with pytest.raises(sqlite3.DatabaseError, match="not a database"):
+        _connect(path)
+
+    (connection,) = connections
+    with pytest.raises(sqlite3.ProgrammingError, match="closed database"):
+        connection.execute("SELECT 1")

@@ -20,7 +20,7 @@ from portkey_migrate.systems.local import real
 from portkey_migrate.systems.local.real import RealClock, RealRun
 from tests.support.console import TOKEN, Console
 
-pytestmark = pytest.mark.world("subprocess", "sleep")
+pytestmark = pytest.mark.world("subprocess", "sleep")  # `has_ended` sleeps
 
 
 def python(code: str) -> list[str]:
@@ -41,7 +41,7 @@ def has_ended(pid: int) -> bool:
         for _ in range(400):
             if process.status() == psutil.STATUS_ZOMBIE:
                 return True
-            time.sleep(0.05)
+            time.sleep(0.05)  # polls, because portable builds of Python lack os.pidfd_open
     except psutil.NoSuchProcess:
         return True
     return False

@@ -72,7 +72,7 @@ def dbos_steps(work_folder: Path) -> Callable[[], float] | None:
     """DBOS on SQLite, with its default settings; None if it is not installed."""
     if importlib.util.find_spec("dbos") is None:
         return None
-    from dbos import DBOS  # type: ignore[import-not-found]  # optional, not in requirements.lock
+    from dbos import DBOS  # type: ignore[import-not-found]  # noqa: PLC0415 - optional, not in requirements.lock
 
     logging.disable(logging.WARNING)
     DBOS(config={"name": "bench", "system_database_url": f"sqlite:///{work_folder / 'dbos.db'}"})

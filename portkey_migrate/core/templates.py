@@ -4,11 +4,11 @@ import shlex
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
+lazy from jinja2 import Environment, StrictUndefined  # few commands write a page
+
 
 def render(template: Path, filters: Mapping[str, Callable[..., str]], **values: object) -> str:
     """Each template also has the filter `quoted`, for the words of its commands."""
-    from jinja2 import Environment, StrictUndefined  # imported here, because few commands write a page
-
     environment = Environment(undefined=StrictUndefined, trim_blocks=True, keep_trailing_newline=True)  # noqa: S701 (the page is Markdown)
     environment.filters |= {"quoted": shlex.quote, **filters}
     return environment.from_string(template.read_text(encoding="utf-8")).render(values)

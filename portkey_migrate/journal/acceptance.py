@@ -9,6 +9,7 @@ from portkey_migrate.core.ports import Clock, Ids
 from portkey_migrate.journal import file, lock
 from portkey_migrate.journal.read import holder_of, reading
 from portkey_migrate.journal.seal import Seal
+lazy from portkey_migrate.journal.tables import schema
 
 
 def accept(state: Path, clock: Clock, ids: Ids) -> None:
@@ -28,8 +29,6 @@ def accept(state: Path, clock: Clock, ids: Ids) -> None:
 
 def _refuse_other_tables(db: sqlite3.Connection, path: Path) -> None:
     """Refuses unknown triggers and indexes: a trigger could change rows after the operator has seen them, an index could hide some."""
-    from portkey_migrate.journal.tables import schema
-
     expected = sorted("".join(statement.split()) for statement in schema())
     actual = sorted("".join(sql.split()) for (sql,) in db.execute("SELECT sql FROM sqlite_master WHERE sql IS NOT NULL"))
     if expected != actual:

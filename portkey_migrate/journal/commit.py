@@ -11,17 +11,15 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from threading import RLock
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
+
+lazy from sqlalchemy import Connection, CursorResult, Executable, Insert, Update
 
 from portkey_migrate.core.errors import JournalUnusable, JournalUnwritable
 from portkey_migrate.journal import lock
 from portkey_migrate.journal.connection import connected
 from portkey_migrate.journal.file import write_error
-
-if TYPE_CHECKING:
-    from sqlalchemy import Connection, CursorResult, Executable, Insert, Update
-
-    from portkey_migrate.journal.seal import Seal
+lazy from portkey_migrate.journal.seal import Seal
 
 #: A statement, followed by the values of its parameters.
 Question = tuple["Executable", *tuple[Hashable, ...]]

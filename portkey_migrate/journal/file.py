@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
+lazy import psutil
+
 from portkey_migrate.core.errors import (
     JournalUnusable,
     JournalUnwritable,
@@ -25,6 +27,7 @@ from portkey_migrate.core.errors import (
 )
 from portkey_migrate.core.syncing import sync_folder
 from portkey_migrate.journal import formats, state_files
+lazy from portkey_migrate.journal.tables import schema  # `status` must not wait for SQLModel
 
 NAME: Final = "journal.db"
 APPLICATION_ID: Final = 0x504B4D31  # "PKM1" in the file's header: `file journal.db` shows it
@@ -60,8 +63,6 @@ def uri(path: Path, options: str) -> str:
 
 def filesystem(path: Path) -> str:
     """The filesystem type of a path. "" if it is unknown."""
-    import psutil  # imported here, because screens use this module
-
     try:
         # Of two mounts at the same point, the later one is visible.
         types = {Path(mount.mountpoint): mount.fstype for mount in psutil.disk_partitions(all=True)}
@@ -163,11 +164,11 @@ def metadata_of(db: sqlite3.Connection, path: Path) -> Mapping[str, str]:
     application = db.execute("PRAGMA application_id").fetchone()[0]
     if application != APPLICATION_ID:
         raise NotAJournal(f"{path} is not a journal", why=f"it is a database of another program (application_id {application:#x})")
-    schema = formats.format_of(db)
-    if schema < 1:
-        raise NotAJournal(f"{path} is not a complete journal", why=f"its schema is {schema}")
-    if schema not in formats.readable():
-        what = f"{path} has format {schema}, and this version reads {formats.described()}"
+    number = formats.format_of(db)
+    if number < 1:
+        raise NotAJournal(f"{path} is not a complete journal", why=f"its schema is {number}")
+    if number not in formats.readable():
+        what = f"{path} has format {number}, and this version reads {formats.described()}"
         names = dict(db.execute("SELECT name, value FROM meta WHERE name IN ('made', 'upgraded')"))
         version = names.get("upgraded") or names.get("made", "a newer version")
         raise NewerSchema(what, why=f"portkey-migrate {version} wrote it. Install that version or a newer one")
@@ -190,8 +191,6 @@ def create(path: Path, meta: Mapping[str, str], start_seal: Callable[[sqlite3.Co
 
     The caller must hold the lock.
     """
-    from portkey_migrate.journal.tables import schema  # imported here, because screens use this module and must not wait for SQLModel
-
     new = path.with_name(path.name + ".new")
     for left in (new, new.with_name(new.name + "-journal")):
         left.unlink(missing_ok=True)  # left by a killed command

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final, Literal
 
 from portkey_migrate.core.errors import NewerSchema
+lazy from portkey_migrate.journal.earlier_releases import format_1  # only a journal of that format needs it
 
 CURRENT: Final = 3
 #: The key with which stored JSON names the format that wrote it. Format 2 did not write it.
@@ -20,8 +21,6 @@ Part = Literal["inventory", "item", "change", "result", "recipe"]
 
 
 def _convert_format_1(db: sqlite3.Connection) -> None:
-    from portkey_migrate.journal.earlier_releases import format_1  # imported here, because only a journal of that format needs it
-
     format_1.convert(db)
 
 

@@ -8,12 +8,10 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.journal import state_files
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.rows import Transition
+lazy from portkey_migrate.journal.rows import Transition
 
 #: How the keys of two findings go on after the subject: the app does not answer, and a command has left it down.
 DOWN, LEFT_DOWN = "down", "left-down"

@@ -17,6 +17,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+lazy import filelock  # `status` uses this module, and takes no lock
+
 from portkey_migrate.core.errors import Holder, Locked
 from portkey_migrate.journal import state_files
 
@@ -52,8 +54,6 @@ def locked_error(state: Path, row: Holder | None) -> Locked:
 @contextmanager
 def held(state: Path, holder: Holder, in_journal: Callable[[], Holder | None] = lambda: None) -> Iterator[None]:
     """Holds the lock, or raises `Locked` without waiting for its holder. `in_journal`: reads the other holder for that error."""
-    import filelock  # imported here, because screens use this module
-
     if is_held(state):  # this also refuses a link or a device in place of the file
         raise locked_error(state, in_journal())
     # Without a fallback, because a lock that is only a file would outlive a killed command.

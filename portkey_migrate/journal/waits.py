@@ -3,13 +3,10 @@
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.journal import outages
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.rows import Row, Transition
+lazy from portkey_migrate.journal.rows import Row, Transition
 
 COUNT = "count-connections:"  # begins the name of that row
 TOPIC = "downtime"  # among the facts of an app

@@ -4,7 +4,7 @@ Each cluster is compared with its own recorded state, because some objects diffe
 """
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from portkey_migrate.apps.objects.carrying import CarrySetting
 from portkey_migrate.apps.objects.changes import scaled
@@ -20,9 +20,7 @@ from portkey_migrate.inspection.objects.writers import BY_HAND, CERT_MANAGER, SE
 from portkey_migrate.inspection.workloads.images import digest
 from portkey_migrate.journal.to_undo import in_effect
 from portkey_migrate.systems.kube import kube_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.queries import Queries
+lazy from portkey_migrate.journal.queries import Queries
 
 SAME_ON_K3S = "Make the same change on K3s first"
 _SHOWN_FIELDS = 8

@@ -63,7 +63,7 @@ class _Destination(threading.Thread):
 
 def _notify(address: str, title: str, text: str) -> None:
     try:
-        import apprise
+        import apprise  # noqa: PLC0415 - a missing extra has to fail here
     except ModuleNotFoundError:
         raise SendFailed("portkey-migrate[notify] is not installed") from None
     # Without a picture, which the recipients would load from another server.

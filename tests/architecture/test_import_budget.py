@@ -3,6 +3,7 @@
 The tests check names, which do not depend on the load of the machine. `benchmarks/cold_start.py` measures the times.
 """
 
+import ast
 import json
 import shutil
 import subprocess
@@ -106,3 +107,24 @@ def test_completion_of_a_name_does_not_validate_the_plan(working_folder: Path) -
     modules = imported_modules([], working_folder, _MIGRATE_COMPLETE="bash_complete", COMP_WORDS="migrate advance app a", COMP_CWORD="3")
     assert ("yaml" in modules, "pydantic" in modules) == (True, False)
     assert beyond(modules, FOR_STATUS) == set()
+
+
+def lazy_names_in_fields(source):
+    tree = ast.parse(source)
+    lazy, in_fields = set(), set()
+    for node in ast.walk(tree):
+        if getattr(node, "is_lazy", False):
+            lazy.update(alias.asname or alias.name for alias in node.names)
+        elif isinstance(node, ast.ClassDef):
+            for field in (line for line in node.body if isinstance(line, ast.AnnAssign)):
+                in_fields.update(part.id for part in ast.walk(field.annotation) if isinstance(part, ast.Name))
+    return lazy & in_fields
+
+
+def test_no_field_of_a_class_resolves_a_lazy_import(repo):
+    """A dataclass evaluates the annotations of its fields when its module loads, which ruff does not notice."""
+    sources = {file: file.read_text() for file in (repo / "portkey_migrate").rglob("*.py")}
+    found = {file: lazy_names_in_fields(source) for file, source in sources.items() if "\nlazy " in source}
+
+    assert lazy_names_in_fields("lazy from a import B, C\nclass D:\n    b: list[B]\n    c: 'C'") == {"B"}
+    assert {file: names for file, names in found.items() if names} == {}

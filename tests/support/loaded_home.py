@@ -14,6 +14,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from portkey_migrate.commands.cli.main import main
+from portkey_migrate.commands.session import connections
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.model.answers import WAITS
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
@@ -23,7 +24,6 @@ from portkey_migrate.lab.machines.machine import ssh_target
 from portkey_migrate.lab.worlds import catalog
 from portkey_migrate.lab.worlds.builder import build_world
 from portkey_migrate.systems.kube.http_client import HttpClient
-from portkey_migrate.systems.local import home_network, real
 from tests.support.fake_clock import FakeClock
 from tests.support.homes import answer
 from tests.support.loaded_cluster import LoadedCluster
@@ -85,10 +85,10 @@ class LoadedHome:
         monkeypatch.setenv("KUBECONFIG", str(folder / "kubeconfig"))
         monkeypatch.chdir(self.folder)
         monkeypatch.setattr(HttpClient, "call", lambda client, *request, **parts: self._call(client.host, *request, **parts))
-        monkeypatch.setattr(real, "RealRun", lambda: self._run)
-        monkeypatch.setattr(real, "RealClock", FakeClock)
-        monkeypatch.setattr(real, "RealTransport", lambda: self.network)
-        monkeypatch.setattr(home_network, "RealHomeNetwork", lambda: None)
+        monkeypatch.setattr(connections, "RealRun", lambda: self._run)
+        monkeypatch.setattr(connections, "RealClock", FakeClock)
+        monkeypatch.setattr(connections, "RealTransport", lambda: self.network)
+        monkeypatch.setattr(connections, "RealHomeNetwork", lambda: None)
 
     def migrate(self, *words):
         with redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:

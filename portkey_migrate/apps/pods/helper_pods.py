@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from itertools import count
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, cast
+from typing import Any, Literal, NamedTuple, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.core.cluster.context import Context, is_finished
@@ -15,10 +15,8 @@ from portkey_migrate.core.ports import Clock, System
 from portkey_migrate.inspection.nodes.node_liveness import claims_of, nodes_of
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
 from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
-    from portkey_migrate.systems.kube.container_log import LogRecords
+lazy from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.systems.kube.container_log import LogRecords
 
 COPY_PORT = 8474  # on which the receiver of a copy listens
 EXPORT_LABEL = "portkey-migrate.io/export"  # of the Pods of restic

@@ -11,6 +11,11 @@ import click
 
 from portkey_migrate.commands.cli import paths
 from portkey_migrate.core.errors import MigrateError
+lazy from portkey_migrate.commands.cli.journal_status import known_names
+lazy from portkey_migrate.core.plan import names as plan_names
+lazy from portkey_migrate.lab.scenarios.catalog import names as scenario_names
+lazy from portkey_migrate.lab.worlds.catalog import names as world_names
+lazy from portkey_migrate.moves.kinds import KINDS, lifecycle
 
 #: The shell inserts a name without quotes, and a plan can come from somebody else.
 _SAFE_IN_A_SHELL = re.compile(r"[a-z]+/[\w.-]+", re.ASCII)
@@ -30,9 +35,6 @@ def subjects(context: click.Context, kinds: Sequence[str], incomplete: str) -> l
 
 
 def _known_subjects(context: click.Context) -> list[str]:
-    from portkey_migrate.commands.cli.journal_status import known_names
-    from portkey_migrate.core.plan import names as plan_names
-
     home = _text(context, "home") or _text(context.find_root(), "home")
     try:
         planned = plan_names.read_subject_names(paths.home(home))
@@ -49,8 +51,6 @@ def _text(context: click.Context, option: str) -> str | None:
 
 def states(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """The states of the kind that was typed, or those of an app."""
-    from portkey_migrate.moves.kinds import KINDS, lifecycle
-
     typed = context.params.get("subject")
     words = (typed if isinstance(typed, tuple) else ()) or context.args  # click leaves the subject unparsed while an option lacks its value
     kind = words[0].partition("/")[0] if words else "app"
@@ -59,16 +59,12 @@ def states(context: click.Context, parameter: click.Parameter, incomplete: str) 
 
 def scenarios(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """The scenarios of the lab."""
-    from portkey_migrate.lab.scenarios.catalog import names
-
-    return [name for name in names() if name.startswith(incomplete)]
+    return [name for name in scenario_names() if name.startswith(incomplete)]
 
 
 def worlds(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[Any]:
     """The worlds of the lab. If none begins like this, it is a file."""
-    from portkey_migrate.lab.worlds.catalog import names
-
-    return [name for name in names() if name.startswith(incomplete)] or files(context, parameter, incomplete)
+    return [name for name in world_names() if name.startswith(incomplete)] or files(context, parameter, incomplete)
 
 
 def folders(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[Any]:

@@ -4,12 +4,15 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+lazy import traceback
+lazy from datetime import UTC
 
 from portkey_migrate.commands.cli.closed_pipes import discard, write_to_stderr
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.errors import MigrateError
+lazy from portkey_migrate.commands.cli import journal_status, printing
+lazy from portkey_migrate.commands.report.failures import Failure
+lazy from portkey_migrate.core.errors import JournalUnusable, MigrateError, PlanInvalid
+lazy from portkey_migrate.core.hints import Hint
+lazy from portkey_migrate.journal.trust import own_folder
 
 INTERRUPTED = 130
 
@@ -32,8 +35,6 @@ def report_errors(command: Callable[[], int], arguments: Sequence[str]) -> int:
 
 def to_migrate_error(error: Exception) -> MigrateError:
     """The error itself if it is a `MigrateError`; any other as PKM-0001, with its traceback in a log file."""
-    from portkey_migrate.core.errors import MigrateError
-
     if isinstance(error, MigrateError):
         return error
     log = _write_traceback(error)
@@ -48,13 +49,6 @@ def to_migrate_error(error: Exception) -> MigrateError:
 
 def show(error: MigrateError, arguments: Sequence[str]) -> int:
     """The error on stderr, and with `-o json` as one document on stdout too. Returns its exit status."""
-    from datetime import UTC
-
-    from portkey_migrate.commands.cli import journal_status, printing
-    from portkey_migrate.commands.report.failures import Failure
-    from portkey_migrate.core.errors import JournalUnusable, PlanInvalid
-    from portkey_migrate.core.hints import Hint
-
     sys.stdout.flush()
     if not isinstance(error, JournalUnusable):  # such a journal cannot be trusted, and reading it would leave files beside it
         error.down = journal_status.down_apps(_option_value(arguments, "-C"), _option_value(arguments, "--state"), utc="--utc" in arguments)
@@ -86,10 +80,6 @@ def _option_value(arguments: Sequence[str], option: str) -> str | None:
 
 def _write_traceback(error: Exception) -> Path | None:
     """Appends the traceback to a log of this user. It leaves out the message and local values, because they may contain secrets."""
-    import traceback
-
-    from portkey_migrate.journal.trust import own_folder
-
     root = own_folder()
     frames = traceback.format_list(traceback.extract_tb(error.__traceback__))
     try:

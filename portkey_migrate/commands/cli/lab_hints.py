@@ -5,15 +5,15 @@ import os
 from collections.abc import Sequence
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from portkey_migrate.commands.report.drawing.pages import Command, Line
 from portkey_migrate.core.text import as_in_a_plan
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.session.session import Connections, Session
-    from portkey_migrate.core.errors import MigrateError
-    from portkey_migrate.moves.control.transitions import Outcome
+lazy from portkey_migrate.commands.rehearsal.lab_session import is_for_single_apps
+lazy from portkey_migrate.commands.rehearsal.lab_sockets import exports_for, recorded_socket
+lazy from portkey_migrate.commands.session.session import Connections, Session
+lazy from portkey_migrate.core.errors import MigrateError
+lazy from portkey_migrate.moves.control.transitions import Outcome
 
 
 def unused_labs(home: Path) -> list[Line | Command]:
@@ -21,8 +21,6 @@ def unused_labs(home: Path) -> list[Line | Command]:
     records = [] if os.environ.get("PORTKEY_MIGRATE_LAB") else sorted(home.glob("state/lab/*/lab.json"))
     lines: list[Line | Command] = []
     for record in records:
-        from portkey_migrate.commands.rehearsal.lab_sockets import exports_for
-
         if exports := exports_for(record.parent):
             lines += [Line("Warning: A lab is running for this plan, but this terminal does not use it."), Command(exports, label="To use it:")]
     return lines
@@ -32,7 +30,7 @@ class LabHints(NamedTuple):
     """For an open session. It changes nothing for real clusters, or in a rehearsal."""
 
     state_folder: Path
-    connections: Connections
+    connections: "Connections"  # noqa: UP037 - without quotes, the class would import it
 
     def add_to_error(self, error: MigrateError) -> None:
         """For a refusal that only time ends."""
@@ -45,8 +43,6 @@ class LabHints(NamedTuple):
         lines, id_ = outcome.lines, outcome.subject
         if not outcome.ahead or not (world := self._world()):
             return lines
-        from portkey_migrate.commands.rehearsal.lab_session import is_for_single_apps
-
         if outcome.ahead == "plan":
             return [*lines[:-1], "Next: migrate lab verdict"] if is_for_single_apps(world) else lines
         now, subjects = self.connections.ports.clock.now(), session.journal.subjects()
@@ -62,8 +58,6 @@ class LabHints(NamedTuple):
         socket = os.environ.get("PORTKEY_MIGRATE_LAB")
         if not socket:
             return ""
-        from portkey_migrate.commands.rehearsal.lab_sockets import recorded_socket
-
         return self.state_folder.name.rpartition("-")[0] if recorded_socket(self.state_folder) == socket else ""
 
     def _wait(self, end: datetime) -> str:

@@ -8,6 +8,8 @@ import click
 
 from portkey_migrate.commands.cli import completion
 from portkey_migrate.commands.report.drawing import formats
+lazy from portkey_migrate.commands.cli import printing
+lazy from portkey_migrate.systems.local import log
 
 Command = Callable[..., Any]
 
@@ -32,9 +34,6 @@ def utc(command: Command) -> Command:
 def _show_log(context: click.Context, _: click.Parameter, verbose: bool) -> None:  # noqa: FBT001 (the signature of click's callbacks)
     """The levels of the libraries' loggers stay as they are: proxmoxer and urllib3 would print what they send."""
     if verbose and not context.resilient_parsing:
-        from portkey_migrate.commands.cli import printing
-        from portkey_migrate.systems.local import log
-
         context.with_resource(log.to_screen(printing.log_line))
 
 

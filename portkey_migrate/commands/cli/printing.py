@@ -5,6 +5,8 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
+lazy import json
+lazy import shutil
 
 from portkey_migrate.commands.cli.closed_pipes import write_to_stderr, write_to_stdout
 from portkey_migrate.commands.cli.live_lines import LiveLines
@@ -13,6 +15,7 @@ from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.pages import Command, Lines, Page, shown
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import question_page
+lazy from portkey_migrate.commands.cli import manual
 
 _INDENT = 6
 #: What is running now. It may be shown only if `updates_lines()` is true, and all other output clears it.
@@ -49,8 +52,6 @@ def result(page: Page, fmt: str = "table") -> None:
 def _name_files_of_the_manual(text: str) -> None:
     """Messages have the path in the repository, because plans and journals keep them for other computers."""
     if "docs/" in text:
-        from portkey_migrate.commands.cli import manual
-
         for file in manual.files_named_in(text):
             write_to_stderr(formats.render(Lines([Command(str(file), label="Manual:")]), "table", terminal_of(sys.stderr)))
 
@@ -62,8 +63,6 @@ def redraws() -> bool:
 
 def screen(page: Page, fmt: str) -> None:
     """Replaces the content of the terminal. What does not fit is left out at the end, because the terminal would scroll the beginning away."""
-    import shutil
-
     LIVE.clear()
     terminal = terminal_of(sys.stdout)
     height = shutil.get_terminal_size().lines - 1
@@ -121,7 +120,5 @@ def log_line(line: str) -> None:
 
 def event(data: Mapping[str, Any]) -> None:
     """Prints one event as a line of JSON, in ASCII."""
-    import json
-
     LIVE.clear()
     write_to_stderr(json.dumps(dict(data), default=str) + "\n")

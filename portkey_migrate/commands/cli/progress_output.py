@@ -17,14 +17,13 @@ from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.core.events import Event
 from portkey_migrate.core.model import aliases
+lazy from portkey_migrate.commands.report.progress.short_progress import ShortProgress  # it needs the steps, which `status` must not load
 
 
 class ProgressPrinter:
     """Prints the events of the engine: in the short form on a terminal, else in the long form or as JSON."""
 
     def __init__(self, *, utc: bool = False, events: str = "", wide: bool = False) -> None:
-        from portkey_migrate.commands.report.progress.short_progress import ShortProgress  # it needs the steps, which `status` must not load
-
         tz = UTC if utc else None
         self._long, self._short = Progress(tz, wide=wide), ShortProgress(tz, terminal_of(sys.stderr).width, live_lines.now)
         self._is_json, self._is_wide = events == "jsonl", wide

@@ -7,12 +7,15 @@ from pathlib import Path
 from typing import Any
 
 import click
+lazy from click.shell_completion import CompletionItem
 
 from portkey_migrate import __version__
 from portkey_migrate.commands.cli import completion
 from portkey_migrate.commands.cli.subjects import KIND_NAMES, nearest
 from portkey_migrate.commands.cli.verbs import PURPOSES, VERBS
 from portkey_migrate.core.errors import MigrateError, Usage
+lazy from portkey_migrate.commands.cli import manual
+lazy from portkey_migrate.journal import formats
 
 _EPILOG = """\
 A subject is `app NAME` or `app/NAME`. The kinds are {kinds}. Results go to stdout, progress goes to stderr.
@@ -60,15 +63,11 @@ class LazyGroup(click.Group):
         click.Command.format_options(self, ctx, formatter)
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        from portkey_migrate.commands.cli import manual
-
         super().format_epilog(ctx, formatter)
         formatter.write(f"\n  Messages and plans refer to the manual as docs/. It is installed in:\n  {manual.directory()}\n")
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[Any]:
         """Pressing Tab imports no verb."""
-        from click.shell_completion import CompletionItem
-
         verbs = [CompletionItem(verb, help=summary) for verb, summary in VERBS.items() if verb.startswith(incomplete)]
         return [*verbs, *click.Command.shell_complete(self, ctx, incomplete)]
 
@@ -86,8 +85,6 @@ def _show_help(ctx: click.Context) -> None:
 
 def _show_version(ctx: click.Context, _: click.Parameter, asked: bool) -> None:  # noqa: FBT001 - click passes it by position
     if asked and not ctx.resilient_parsing:
-        from portkey_migrate.journal import formats
-
         click.echo(f"portkey-migrate {__version__}\nReads journal {formats.described()}, writes format {formats.CURRENT}.")
         ctx.exit()
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from datetime import UTC
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
 
@@ -24,11 +24,12 @@ from portkey_migrate.core import events
 from portkey_migrate.core.errors import Interrupted, MigrateError, Usage
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.journal.read import Snapshot, history, load
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.session.session import Options, Session, Viewer
-    from portkey_migrate.core.model import Plan
-    from portkey_migrate.moves.control.transitions import Outcome
+lazy from portkey_migrate.commands.session import other_migrations, session
+lazy from portkey_migrate.commands.session.plan_files import load_for_rollback
+lazy from portkey_migrate.commands.session.session import Options, Session, Viewer
+lazy from portkey_migrate.core.model import Plan
+lazy from portkey_migrate.journal import seal
+lazy from portkey_migrate.moves.control.transitions import Outcome
 
 
 class SharedOptions(NamedTuple):
@@ -67,21 +68,15 @@ class SharedOptions(NamedTuple):
         return is_for_a_person and not (self.yes or self.confirm) and progress_output.prompt(no_input=self.no_input) is not None
 
     def plan(self) -> Plan:
-        from portkey_migrate.commands.session import session
-
         return session.load_plan(self.plan_folder)
 
     def view(self, *, needs_journal: bool = True, finishes: bool = False, draft: Plan | None = None) -> AbstractContextManager[Viewer]:
         """A read-only session. `needs_journal`: clusters that another journal migrates are an error, and not only a warning."""
-        from portkey_migrate.commands.session import other_migrations, session
-
         on_found = other_migrations.refuse if needs_journal else warn_of_other_migration
         return session.view(self.plan_folder, self.state_folder, self.options(), on_found, finishes=finishes, draft=draft)
 
     def options(self) -> Options:
         """Options for a session. Its libraries write logs, so logging is set up here."""
-        from portkey_migrate.commands.session.session import Options
-
         progress_output.escape_messages()
         return Options(
             source_context=self.source_context or "",
@@ -119,8 +114,6 @@ class Verb(click.Command):
 
 def known_subject(shared: SharedOptions, subject: str | None, *, rolls_back: bool = False) -> str | None:
     """The subject, if the plan or the journal knows it. An unknown one is an error before anything is opened or written."""
-    from portkey_migrate.commands.session.plan_files import load_for_rollback
-
     plan = load_for_rollback(shared.plan_folder, shared.state_folder)[0] if rolls_back else shared.plan()
     return require_known(subject, plan.subjects(), lambda wanted: journal_knows(shared.state_folder, wanted))
 
@@ -167,8 +160,6 @@ def _run_part(
     *,
     is_first: bool,
 ) -> Outcome:
-    from portkey_migrate.commands.session import session
-
     terminal = LostTerminal(shared.state_folder)
     show = events.to_each(terminal.on_event, printer.show)
     with session.open(shared.plan_folder, shared.state_folder, options, show, rolls_back=verb == "rollback", finishes=verb == "finish") as opened:
@@ -239,8 +230,6 @@ def warn_of_other_migration(error: MigrateError) -> None:
 
 def trusted_snapshot(state_folder: Path) -> Snapshot | None:
     """The journal with all subjects; None before the first move."""
-    from portkey_migrate.journal import seal
-
     seal.refuse_untrusted(state_folder)  # the operator decides by these states
     return load(state_folder, page=None)
 

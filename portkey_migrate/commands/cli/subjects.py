@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from typing import Any
+lazy from difflib import get_close_matches
 
 import click
 
@@ -16,8 +17,6 @@ _NAMED = 12  # subjects of the plan, in the error about an unknown one
 
 def nearest(word: str, known: list[str]) -> str:
     """The known word that is most similar to a mistyped one, or ""."""
-    from difflib import get_close_matches
-
     found = get_close_matches(word, known, n=1, cutoff=0.6)
     return found[0] if found else ""
 

@@ -21,6 +21,7 @@ from portkey_migrate.core.plan.faults import did_you_mean
 from portkey_migrate.lab import faults
 from portkey_migrate.lab.connection.frames import pack
 from portkey_migrate.lab.worlds import catalog as worlds
+lazy from portkey_migrate.lab.scenarios import catalog as scenarios
 
 _START_TIMEOUT = 300.0  # seconds of real time for the start of a lab, on a busy machine too
 _END_TIMEOUT = 300.0  # seconds of real time for its end
@@ -125,8 +126,6 @@ def users() -> list[str]:
 
 def break_(name: str, app: str = "") -> str:
     """Applies a scenario to an app (by default the first one of the world), or plans a fault: KIND@N hits the Nth such call from now."""
-    from portkey_migrate.lab.scenarios import catalog as scenarios
-
     if name in scenarios.names():
         ask("scenario", name=name, app=app)
         return f"Applied the scenario {name}{f' to {app}' if app else ''}"

@@ -27,6 +27,9 @@ from portkey_migrate.core.model import stored_values
 from portkey_migrate.lab.connection.frames import Frame, Unpacker, pack
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.moves import kinds, registry
+lazy from portkey_migrate.journal.queries import compile_queries
+lazy from portkey_migrate.lab.connection import kubeconfig
+lazy from portkey_migrate.lab.connection.server import Server
 
 _CHUNK = 1 << 18
 _POLL_INTERVAL = 0.002  # seconds; Linux and macOS have no common call that waits for a process with a time limit
@@ -73,8 +76,6 @@ def import_modules() -> None:
     """Imports all modules that the forked processes need, and builds what each of them would build again."""
     for name in _MODULES:
         importlib.import_module(name)
-    from portkey_migrate.journal.queries import compile_queries
-
     inventories = [kind.inventory for kind in kinds.KINDS.values() if kind.inventory]
     stored: list[type] = [*registry.STEPS.values(), *get_args(items.Item), *inventories]
     for class_ in stored:
@@ -152,9 +153,6 @@ def lab(make: Callable[[], Simulation], folder: Path, state: Path) -> Iterator[L
         path = f"{socket_folder}/lab.sock"
 
         def work() -> int:
-            from portkey_migrate.lab.connection import kubeconfig
-            from portkey_migrate.lab.connection.server import Server
-
             own_socket.close()
             signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is meant for `migrate`
             world = make()

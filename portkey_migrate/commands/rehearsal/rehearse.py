@@ -20,6 +20,7 @@ from portkey_migrate.core.plan.faults import did_you_mean
 from portkey_migrate.lab import faults
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import kinds
+lazy from portkey_migrate.lab.scenarios import catalog as scenarios
 
 SCENARIOS_ARE_LISTED = "docs/reference/supported.md#scenarios-of-the-lab lists the scenarios"
 
@@ -157,8 +158,6 @@ def folders(home: Path, request: RehearsalRequest, folder: Path | None) -> Itera
 
 def refuse_unknown_names(request: RehearsalRequest) -> None:
     """Raises `Usage` for an unknown name, before a process starts."""
-    from portkey_migrate.lab.scenarios import catalog as scenarios
-
     try:
         worlds.facts(request.world)
         if request.fault:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.commands.rehearsal import lab_sockets, printed_commands, processes, repeated_advance, subjects
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
@@ -21,10 +21,9 @@ from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import faults
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import kinds, methods
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.scenarios.scenario import Scenario
-    from portkey_migrate.lab.world import Simulation
+lazy from portkey_migrate.lab.scenarios import catalog as scenarios
+lazy from portkey_migrate.lab.scenarios.scenario import Scenario
+lazy from portkey_migrate.lab.world import Simulation
 
 # ---- waits during an outage ----
 # The lab sees that `migrate` waits, but only the events say for what.
@@ -242,8 +241,6 @@ def empty_journal_folder(folder: Path) -> Path:
 
 def build_world(request: RehearsalRequest, calls: int) -> Simulation:
     """The simulation with its scenario and faults. Runs in the lab's process."""
-    from portkey_migrate.lab.scenarios import catalog as scenarios
-
     world = worlds.make(request.world, request.seed, without=request.without)
     if request.fault:
         world.faults.planned = [faults.parse_fault(request.fault)]
@@ -321,8 +318,6 @@ def roll_back_subject(rehearsal: RunningRehearsal) -> None:
 
 def apply_scenario(rehearsal: RunningRehearsal) -> bool:
     """Applies a scenario that comes after the first command. Returns False if the run ends there."""
-    from portkey_migrate.lab.scenarios import catalog as scenarios
-
     scenario = scenarios.registry()[str(rehearsal.request.scenario)]
     rehearsal.follows_advice = scenario.can_be_mended
     if not _is_applied_later(scenario):
@@ -355,8 +350,6 @@ def state_after_rollback(subject: str, state: str) -> str:
 
 def expected_state(rehearsal: RunningRehearsal) -> str:
     """The expected state of the subject at the end."""
-    from portkey_migrate.lab.scenarios import catalog as scenarios
-
     request, lifecycle = rehearsal.request, subjects.lifecycle(rehearsal.request.subject)
     if request.scenario is not None and scenarios.registry()[request.scenario].then == "rollback":
         return lifecycle.first

@@ -17,6 +17,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO, cast
 
+lazy import psutil  # only one error needs it
+
 from portkey_migrate.apps.platform.installation import CHART, Outcome
 from portkey_migrate.commands.session.encrypted_values import decrypted
 from portkey_migrate.core.cluster.load_balancer_classes import is_class_of_a_vpn
@@ -399,8 +401,6 @@ def _is_repeatable(words: Sequence[str]) -> bool:
 
 def _users_of(path: Path) -> list[str]:
     """The ids of the processes that have the file open, except this one."""
-    import psutil  # imported here, because only one error needs it
-
     name = str(path.resolve())
     others = (process for process in psutil.process_iter(["open_files"], ad_value=()) if process.pid != os.getpid())
     return [str(process.pid) for process in others if any(file.path == name for file in process.info["open_files"])]

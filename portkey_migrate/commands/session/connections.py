@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn, cast
+from typing import Any, NoReturn, cast
 
 from portkey_migrate.apps.gitops.repository import Checkout
 from portkey_migrate.apps.pods.helper_pods import HelperPods
@@ -35,10 +35,13 @@ from portkey_migrate.systems.settings import KubeContext, Settings, created_cont
 from portkey_migrate.systems.talos.api import KUBECONFIG, Talos
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 from portkey_migrate.traffic.acme import stores as acme_stores
+lazy from portkey_migrate.lab.connection.client import Lab
+lazy from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.systems.kube.exported import ExportedKube, export
+lazy from portkey_migrate.systems.local.home_network import RealHomeNetwork
+lazy from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
+lazy from portkey_migrate.systems.proxmox.api import Proxmox
 
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
-    from portkey_migrate.systems.proxmox.api import Proxmox
 LAB = "PORTKEY_MIGRATE_LAB"  # the lab's socket, set by the operator or by a rehearsal
 
 
@@ -95,7 +98,7 @@ class Connections:
     close: Callable[[], None] = lambda: None  # for a command that connects again: the time of a lab stands still while a connection is idle
     _systems: Systems = field(init=False, default_factory=Systems)
     _identity: dict[str, tuple[str, str]] = field(init=False, default_factory=dict)
-    _kubes: dict[str, Kube] = field(init=False, default_factory=dict)
+    _kubes: "dict[str, Kube]" = field(init=False, default_factory=dict)  # noqa: UP037 - without quotes, the class would import it
     _k3s_is_gone: bool = field(init=False, default=False)
 
     def __post_init__(self) -> None:
@@ -186,8 +189,6 @@ class Connections:
         return Databases(self.ports.run, lambda side: self.context(side).kubectl, folder, HelperPods(self._systems, self.ports.clock))
 
     def _exports(self) -> System:
-        from portkey_migrate.systems.kube.exported import export
-
         restic, backup = self.settings.words("exports", "restic"), self.settings.credentials_backup
         return Exports(
             self._systems, self.ports.clock, self.ports.run, restic, repository_of(self), PrivateFolder(self.settings.credentials(self.plan.name)),
@@ -197,8 +198,6 @@ class Connections:
 
     def _exported(self, side: str) -> Kube:
         """K3s as it was exported. Reads of its objects go on after its end."""
-        from portkey_migrate.systems.kube.exported import ExportedKube
-
         context = replace(self.context(side), unverified=side in self.unverified)
         kube = ExportedKube(side, context, self.ports.transport, self.ports.clock, hmac_key=self.hmac_key, peers=self._kubes)
         return kube.use(cast("Exports", self._systems["exports"]).objects())
@@ -237,8 +236,6 @@ class Connections:
         return created_context(kubeconfig)
 
     def _kube(self, side: str, context: KubeContext) -> Kube:
-        from portkey_migrate.systems.kube.api import Kube
-
         checked = replace(context, unverified=side in self.unverified)
         return Kube(side, checked, self.ports.transport, self.ports.clock, hmac_key=self.hmac_key, peers=self._kubes)
 
@@ -326,16 +323,11 @@ def environment(options: Options, plan: Plan) -> Connections:
     socket, unverified = os.environ.get(LAB), frozenset(SIDES if options.unverified else ())
     connections = partial(Connections, plan=plan, unverified=unverified, talos_is_off=options.talos_is_off, restores_k3s=options.from_snapshots)
     if socket:
-        from portkey_migrate.lab.connection.client import Lab
-
         lab = Lab(socket, talos=plan.target.facts.get("talos", ""))
         answers = replace(options, prompt=lab.hears(options.prompt)) if options.prompt is not None else options
         ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, lab.ids, Prompter(answers, lab.prompt), lab.committed)
         own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder
         return connections(lab.world, logged(ports), load_settings(plan.name, options, file=own), close=lab.connection.close)
-    from portkey_migrate.systems.local.home_network import RealHomeNetwork
-    from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
-
     ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None), network=RealHomeNetwork())
     return connections("real", logged(ports), load_settings(plan.name, options))
 
@@ -355,8 +347,6 @@ def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:
 
 def _proxmox(settings: Settings, ports: Ports, *, patient: bool) -> System:
     """Called on first use, so only commands that need Proxmox read its token and fail without its settings."""
-    from portkey_migrate.systems.proxmox.api import Proxmox
-
     account = settings.proxmox(ports.run)
     return Proxmox(account.url, account.token, ports.transport, ports.clock, fingerprint=account.fingerprint, patient=patient)
 

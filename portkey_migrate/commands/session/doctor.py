@@ -11,7 +11,7 @@ from datetime import datetime
 from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
+from typing import IO, Any, NamedTuple, cast
 
 from portkey_migrate.commands.report.doctor import COMMAND as REPAIR
 from portkey_migrate.commands.session import notifications
@@ -42,11 +42,9 @@ from portkey_migrate.moves import registry
 from portkey_migrate.systems.local.computer import this_computer
 from portkey_migrate.systems.local.credential_files import files_of
 from portkey_migrate.systems.local.installation import command_for_extras
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.k3s.hosts import Hosts
-    from portkey_migrate.systems.proxmox.api import Proxmox
-    from portkey_migrate.systems.talos.api import Talos
+lazy from portkey_migrate.systems.k3s.hosts import Hosts
+lazy from portkey_migrate.systems.proxmox.api import Proxmox
+lazy from portkey_migrate.systems.talos.api import Talos
 
 LIMIT = 5.0  # seconds for one command or request
 _CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine

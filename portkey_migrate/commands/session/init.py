@@ -51,6 +51,7 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
 from portkey_migrate.systems.kube.time_zone import read_time_zone
 from portkey_migrate.systems.talos.schematics import upload_lines
+lazy from portkey_migrate.journal.queries import ReadOnlyJournal
 
 #: What `migrate init` has read, without secrets.
 SEEN = "seen.json"
@@ -210,8 +211,6 @@ def _connect(name: str, folder: Path, options: Options) -> Connections:
 
 def _notice_other_migration(connections: Connections, state: Path, on_found: Callable[[Locked], None]) -> None:
     """Apps that have moved are stopped on K3s, so a plan that is written now does not describe them."""
-    from portkey_migrate.journal.queries import ReadOnlyJournal
-
     kubes = [connections.kube(side) for side in connections.contexts()]
     with suppress(JournalUnusable):  # the commands that use the journal report that
         if error := other_migration_in(kubes, ReadOnlyJournal(state), connections.ports.clock):

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, TypedDict, cast
+from typing import Any, TypedDict, cast
 
 from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.core.errors import Unreachable
@@ -14,9 +14,7 @@ from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.machine_facts import read_machines
 from portkey_migrate.systems.k3s.hosts import Hosts, Machine
 from portkey_migrate.systems.settings import Settings
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.proxmox.api import Proxmox
+lazy from portkey_migrate.systems.proxmox.api import Proxmox
 
 
 class Unread(TypedDict):

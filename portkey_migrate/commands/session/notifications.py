@@ -8,7 +8,6 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from datetime import datetime
 from importlib.util import find_spec
-from typing import TYPE_CHECKING
 from zoneinfo import ZoneInfo
 
 from portkey_migrate.commands.report.team import messages
@@ -25,13 +24,12 @@ from portkey_migrate.moves import methods
 from portkey_migrate.moves.kinds import NODE, lifecycle
 from portkey_migrate.systems.local.installation import command_for_extras
 from portkey_migrate.systems.settings import MATCHER, AlertmanagerSettings, Settings
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.session.prompts import Prompt
-    from portkey_migrate.core.events import EventHandler
-    from portkey_migrate.core.ports import Clock
-    from portkey_migrate.moves.subjects.subjects import Subjects
-    from portkey_migrate.systems.messenger import Messenger, Unsent
+lazy from portkey_migrate.commands.session.prompts import Prompt
+lazy from portkey_migrate.core.events import EventHandler
+lazy from portkey_migrate.core.ports import Clock
+lazy from portkey_migrate.moves.subjects.subjects import Subjects
+lazy from portkey_migrate.systems.message_sender import ALERTMANAGER
+lazy from portkey_migrate.systems.messenger import Messenger, Unsent
 
 #: An operator who is at the terminal answers within this number of seconds, and needs no message.
 _PATIENCE = 60.0
@@ -59,8 +57,6 @@ class Notifications:
         self._sent: dict[int, Message] = {}
         addresses = self._addresses(settings, silences=silences)
         if addresses:
-            from portkey_migrate.systems.messenger import Messenger
-
             try:
                 self._messenger = Messenger(addresses)
             except OSError as error:
@@ -83,8 +79,6 @@ class Notifications:
         except MigrateError as error:
             self.problems.append(f"Alerts are not silenced: {error.what}")
         if self._alertmanager is not None:
-            from portkey_migrate.systems.message_sender import ALERTMANAGER
-
             out[ALERTMANAGER] = (self._alertmanager.url, f"{settings.path}: alertmanager.url")
         return out
 
@@ -168,8 +162,6 @@ class Notifications:
     def _silence(self, app: str) -> None:
         if self._messenger is None or self._alertmanager is None or app not in self._namespaces:
             return
-        from portkey_migrate.systems.message_sender import ALERTMANAGER
-
         entry = self._plan.apps.get(app)
         limit = entry.outage if entry is not None and entry.outage else _SILENCE_WITHOUT_LIMIT
         for namespace in self._namespaces[app]:

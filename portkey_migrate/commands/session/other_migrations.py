@@ -5,18 +5,16 @@ The Lease tells it. Earlier releases wrote none, so their migrations are recogni
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.names import MADE_BY, is_key, key_prefix, lineage_of
 from portkey_migrate.core.errors import Locked, NotServed, OlderJournal, OtherJournal, SendError, Unreachable
 from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import CLUSTERS
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.ports import Clock
-    from portkey_migrate.moves.control.clusters import Connected
-    from portkey_migrate.systems.kube.api import Kube
-    from portkey_migrate.systems.kube.lease import Lease
+lazy from portkey_migrate.core.ports import Clock
+lazy from portkey_migrate.moves.control.clusters import Connected
+lazy from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.systems.kube.lease import Lease, LeaseApi
 
 RESTORE = "migrate state restore"
 #: The kinds of entrances, fences and probes.
@@ -72,8 +70,6 @@ def described(lease: Lease, cluster: str) -> str:
 
 def other_migration_in(kubes: Sequence[Kube], journal: Any, clock: Clock, listed: Listed | None = None) -> Locked | None:
     """The error for a migration that `journal` does not describe, or None. It changes nothing, and leaves out what cannot be read."""
-    from portkey_migrate.systems.kube.lease import LeaseApi
-
     try:
         for kube in kubes if listed is None else kubes[:1]:  # both Leases say the same, and a read-only command saves the call
             with suppress(SendError):

@@ -18,6 +18,7 @@ from portkey_migrate.core.plan.names import Names
 from portkey_migrate.journal import state_files
 from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.methods import METHODS
+lazy from portkey_migrate.journal.queries import ReadOnlyJournal
 
 
 def names() -> Names:
@@ -76,8 +77,6 @@ def load_for_rollback(folder: Path, state: Path) -> tuple[Plan, PlanInvalid | No
 
 def _recorded_hashes(state: Path) -> list[str]:
     """The latest first."""
-    from portkey_migrate.journal.queries import ReadOnlyJournal
-
     journal = ReadOnlyJournal(state)
     transitions = sorted((move for subject in journal.subjects() for move in journal.transitions(subject.id)), key=lambda move: -move.id)
     return [*dict.fromkeys(move.plan_hash for move in transitions if move.plan_hash.isalnum())]

@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from portkey_migrate.commands.report.status.serving import CLUSTERS
 from portkey_migrate.commands.session import other_migrations, plan_files
@@ -52,12 +52,12 @@ from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.triggers.refresh import Refresh, find_outdated
 from portkey_migrate.moves.triggers.without_steps import Adopt, Forget
 from portkey_migrate.systems.local import log
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.report.finish import Ending
-    from portkey_migrate.commands.session.leases import Leases
-    from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
-    from portkey_migrate.journal.writer import Journal
+lazy from portkey_migrate.commands.report.finish import Ending
+lazy from portkey_migrate.commands.session.finish import Finisher
+lazy from portkey_migrate.commands.session.leases import Leases
+lazy from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
+lazy from portkey_migrate.journal.queries import ReadOnlyJournal
+lazy from portkey_migrate.journal.writer import Journal
 
 
 @contextmanager
@@ -100,12 +100,12 @@ class Session:
     """One command that changes something."""
 
     plan: Plan
-    journal: Journal
+    journal: "Journal"  # noqa: UP037 - without quotes, the class would import it
     connections: Connections
     transitions: Transitions
     clusters: Clusters
-    leases: Leases
-    copies: JournalCopies
+    leases: "Leases"  # noqa: UP037 - without quotes, the class would import it
+    copies: "JournalCopies"  # noqa: UP037 - without quotes, the class would import it
     write_ahead: WriteAhead
     command: CommandState
 
@@ -221,8 +221,6 @@ class Session:
 
     def finish(self, show: Callable[[Ending], None]) -> Outcome:
         """Ends the migration. `show` gets the list of what is removed and what stays, before the operator is asked."""
-        from portkey_migrate.commands.session.finish import Finisher
-
         self._doing("finish")
         refuse_unrestored(self.journal, None)
         return Finisher(self.transitions, self.connections, self.journal.state).run(show)
@@ -302,9 +300,6 @@ def _with_next(outcome: Outcome) -> Outcome:
 
 def _connections_for(plan: Plan, state: Path, options: Options, *, finishes: bool) -> Connections:
     """Raises what can be refused before anything is written."""
-    from portkey_migrate.journal.queries import ReadOnlyJournal
-    from portkey_migrate.journal.writer import Journal
-
     Journal.refuse_locked(state)  # first, because the lab would not answer while another command hangs
     connections = environment(options, plan)
     journal_exists = Journal.exists(state, connections.name)  # refuses a foreign journal before any call to a cluster
@@ -331,10 +326,6 @@ def _notifying_of_questions(ports: Ports, notices: Notifications, command: Comma
 @contextmanager
 def open(folder: Path, state: Path, options: Options, say: EventHandler, *, rolls_back: bool = False, finishes: bool = False) -> Iterator[Session]:  # noqa: A001 (callers write `session.open`)
     """Takes the lock and opens the journal. The clusters are pinned or compared when they are first used."""
-    from portkey_migrate.commands.session.leases import Leases
-    from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
-    from portkey_migrate.journal.writer import Journal
-
     plan, fault = plan_files.load_for_rollback(folder, state) if rolls_back else (load_plan(folder), None)
     connections = _connections_for(plan, state, options, finishes=finishes)
     log = partial(log_progress, state, say, connections.ports.clock)
@@ -405,8 +396,6 @@ def view(
     connected: Connections | None = None,
 ) -> Iterator[Viewer]:
     """Reads without the lock and the Leases, and changes no cluster. `other_migration` gets the error if the clusters know another journal."""
-    from portkey_migrate.journal.queries import ReadOnlyJournal
-
     plan = draft or load_plan(folder)
     connections = replace(connected, plan=plan) if connected else environment(options, plan)
     seal.refuse_untrusted(state, connections.name)  # names from the journal are used in calls to the clusters and in commands on the Ceph host
@@ -424,8 +413,6 @@ def view(
 
 def rollback_outlook(folder: Path, state: Path, options: Options, subject: str, to: str | None) -> Outlook:
     """What `Session.rollback` would meet. An error is part of the result, because the runbook matters most when nothing else works."""
-    from portkey_migrate.journal.writer import Journal
-
     failed, waiver = Outlook(), _waiver_of(options)
     with failed.keeping_refusal(subject, waiver):
         Journal.refuse_locked(state)

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.core.cluster.shared_context import SharedReads
@@ -16,9 +16,8 @@ from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.subjects.entry_checks import remaining_checks
 from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.triggers.forward import rules_ahead
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.report.finish import Ending
+lazy from portkey_migrate.commands.report.finish import Ending
+lazy from portkey_migrate.commands.session.finish import Finisher
 
 
 @dataclass
@@ -74,8 +73,6 @@ class Viewer:
 
     def ending(self, state: Path) -> Ending:
         """What `migrate finish` would do, or has done."""
-        from portkey_migrate.commands.session.finish import Finisher
-
         return Finisher(Transitions(self.subjects, lambda _: None), self.connections, state).preview()
 
     def plan_of(self, subject: str) -> preview.PlanView:

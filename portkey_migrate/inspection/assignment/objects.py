@@ -5,7 +5,7 @@ A workload is the object at the top of a chain of owners that ends in Pods: a De
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.cluster.programs import Entries, Program, programs_of
@@ -19,10 +19,8 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.catalog import kind_of, not_served_text
 from portkey_migrate.systems.kube.listings import INCOMPLETE, InParallel, one_by_one
 from portkey_migrate.systems.kube.mentions import MENTIONS
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.core.cluster.context import Context
+lazy from portkey_migrate.systems.kube.api import Kube
 
 # ---- reading ----
 

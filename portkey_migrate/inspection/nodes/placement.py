@@ -13,6 +13,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished, is_node_r
 from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.model import value_at
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
+lazy from portkey_migrate.systems.kube.quantities import value_of
 
 _TOLERANCE = 1e-9  # of the sums of fractions of a CPU
 #: The resources of every node. Those with a slash in their name are devices.
@@ -24,8 +25,6 @@ Resources = Mapping[str, float]
 
 def quantity(text: Any) -> float:
     """The value of a quantity, such as `250m`, `1Gi` or `12e6`; 0 for a text that is none."""
-    from portkey_migrate.systems.kube.quantities import value_of
-
     try:
         return value_of(str(text))
     except ValueError:

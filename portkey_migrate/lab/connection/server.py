@@ -20,9 +20,9 @@ from portkey_migrate.lab.connection.frames import Header, Unpacker, pack
 from portkey_migrate.lab.connection.sessions import Actor, Channel, ReplyDelivery, Session, finish_sleep
 from portkey_migrate.lab.copies import CrashPoints
 from portkey_migrate.lab.machines import person
+lazy from portkey_migrate.lab.connection.https_server import HttpsServer
 
 if TYPE_CHECKING:
-    from portkey_migrate.lab.connection.https_server import HttpsServer
     from portkey_migrate.lab.world import Simulation
 
 #: Seconds of real time without a message from a running actor, after which the lab ends. The slowest machine needs far less.
@@ -53,8 +53,6 @@ class Server:
 
     def _https(self) -> HttpsServer:
         """For kubectl. A rehearsal does not need it, and does not wait for the import of trustme."""
-        from portkey_migrate.lab.connection.https_server import HttpsServer
-
         server = HttpsServer(self.world, self.selector, hosts=self.world.hosts)
         self.world.environment.local_addresses = {f"127.0.0.1:{port}": f"{cluster}.lab" for cluster, port in server.ports.items()}
         return server

@@ -20,6 +20,7 @@ from portkey_migrate.core.model import aliases
 from portkey_migrate.lab.latency import Range
 from portkey_migrate.lab.objects.store import merge_patch
 from portkey_migrate.lab.world import Simulation
+lazy from portkey_migrate.lab.worlds.builder import build_world  # it imports most of the lab, which the completion of a name does not need
 
 _FOLDER = resources.files("portkey_migrate.lab.worlds")
 _FAST_LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -54,8 +55,6 @@ def make(name_or_file: str, seed: int, ranges: Mapping[str, Range] | None = None
 
     `ranges`: other durations than the usual ones. `without`: the apps of a real home to leave out.
     """
-    from portkey_migrate.lab.worlds.builder import build_world  # it imports most of the lab, which the completion of a name does not need
-
     return build_world(without_apps(facts(name_or_file), without), seed, ranges)
 
 

@@ -1,7 +1,6 @@
 """Requests without a reply, which may land after a read has not found their change. The sender and the runner ask before they rely on a read."""
 
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING
 
 from portkey_migrate.core.cluster.names import has_annotations
 from portkey_migrate.core.items import Undo
@@ -11,9 +10,7 @@ from portkey_migrate.journal.rows import Row
 from portkey_migrate.moves.engine.next_action import LateRequest
 from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.run import Run
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.writer import Journal
+lazy from portkey_migrate.journal.writer import Journal
 
 #: A request without reply may still land until the API server's own time-out (60 s, facts/kubernetes#requests-without-a-reply).
 SERVER_TIMEOUT = 60.0

@@ -3,7 +3,6 @@
 import hashlib
 import json
 from collections.abc import Container, Iterable, Sequence
-from typing import TYPE_CHECKING
 
 from portkey_migrate.apps.after_start.check import needs_you
 from portkey_migrate.apps.after_start.workloads import attended_on_node
@@ -20,12 +19,10 @@ from portkey_migrate.journal.expected_downtime import Downtime, Downtimes, expec
 from portkey_migrate.journal.rows import Row, Subject
 from portkey_migrate.machines.drain import Drain
 from portkey_migrate.moves.after_start.occasions import Cause, cause_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.events import EventHandler
-    from portkey_migrate.core.ports import OperatorPrompt
-    from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.subjects.subjects import Subjects
+lazy from portkey_migrate.core.events import EventHandler
+lazy from portkey_migrate.core.ports import OperatorPrompt
+lazy from portkey_migrate.journal.writer import Journal
+lazy from portkey_migrate.moves.subjects.subjects import Subjects
 
 # ---- commands ----
 # The plan may come from somebody else's repository, so the operator is asked before a command runs for the first time.

@@ -2,7 +2,6 @@
 
 from collections.abc import Container, Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from portkey_migrate.data.cloudnative_pg.replication import AdmitClients, OfCluster, Promote, StopWrites
 from portkey_migrate.data.copy.kept_place import NO_STORE
@@ -10,11 +9,9 @@ from portkey_migrate.data.copy.steps import NO_ROOM_TO_KEEP, CopyVolume
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.moves.recorded import stored_items
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.core.errors import MigrateError
-    from portkey_migrate.journal.writer import Journal
+lazy from portkey_migrate.core.cluster.context import Context
+lazy from portkey_migrate.core.errors import MigrateError
+lazy from portkey_migrate.journal.writer import Journal
 
 
 def copy_back(row: Row | NewRow) -> CopyVolume | None:

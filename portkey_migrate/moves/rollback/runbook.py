@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from portkey_migrate.apps.after_start.workloads import Attended, attended_of
 from portkey_migrate.core.errors import Unreachable
@@ -20,9 +20,7 @@ from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.recorded.copies_back import replication_back
 from portkey_migrate.moves.rollback.runbook_script import CHECKS, FILES_ARE_COPIED_BACK, SOURCE_IS_QUIET, TARGET_IS_QUIET, Script
 from portkey_migrate.systems.kube.clients import KUBECTL
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.systems.kube.api import Kube
 
 
 @dataclass

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from portkey_migrate.core.cluster.names import COPY_LABEL, RELAY_LABEL
 from portkey_migrate.core.cluster.workloads import OWNERS, REPLICA_LABEL, WORKLOADS, is_stateful_set
@@ -18,9 +18,7 @@ from portkey_migrate.core.ports import System
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.copy.volume_copy.tree import FILLED, KEPT
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.systems.kube.api import Kube
 
 TARGET_IS_QUIET = "target-is-quiet"
 SOURCE_IS_QUIET = "source-is-quiet"

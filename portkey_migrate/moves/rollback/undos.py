@@ -7,7 +7,6 @@ records its uid. Any other object of the same name belongs to someone else.
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from portkey_migrate.core.cluster.names import identifying_fields
 from portkey_migrate.core.errors import MigrateError, NotServed, Refused, Unreachable
@@ -21,10 +20,8 @@ from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.moves.recorded.rollback_rows import rollback_rows
 from portkey_migrate.moves.recorded.stored_recipes import RollbackRecipe
 from portkey_migrate.moves.subjects.subjects import Subjects
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.journal.writer import Journal
+lazy from portkey_migrate.core.cluster.context import Context
+lazy from portkey_migrate.journal.writer import Journal
 
 # ---- what the journal has recorded ----
 

@@ -11,6 +11,8 @@ from functools import cache, partial
 from itertools import pairwise
 from typing import Any, Final, NamedTuple, Protocol
 
+lazy from transitions import Machine
+
 from portkey_migrate.core.errors import Refused
 
 ADVANCE: Final = "advance"
@@ -196,8 +198,6 @@ def _with_resumptions(arrows: Sequence[Arrow]) -> Iterator[Arrow]:
 
 @cache
 def _machine(life: Lifecycle) -> Any:
-    from transitions import Machine
-
     # `auto_transitions` would add triggers that skip every guard.
     machine: Any = Machine(model=None, states=list(life.states), initial=life.first, auto_transitions=False)
     for arrow in _with_resumptions(life.arrows):

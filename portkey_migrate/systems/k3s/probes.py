@@ -9,6 +9,8 @@ from itertools import product
 from shlex import join, quote
 from typing import NamedTuple
 
+lazy from dns import exception, message, rcode, rdatatype  # few commands need it
+
 from portkey_migrate.systems.k3s.k3s_service import Read
 
 _DNS_PORT = 53
@@ -121,8 +123,6 @@ def _reply(printed: str) -> bytes | None:
 
 
 def _query(name: str) -> bytes:
-    from dns import exception, message  # few commands need it
-
     try:
         return message.make_query(name, "A", id=1).to_wire()
     except exception.DNSException:
@@ -130,8 +130,6 @@ def _query(name: str) -> bytes:
 
 
 def _answer(reply: bytes | None) -> Answer:
-    from dns import exception, message, rcode, rdatatype
-
     try:
         parsed = message.from_wire(reply or b"", raise_on_truncation=True)
     except message.Truncated:

@@ -4,11 +4,10 @@ The `kubernetes` library is used only for kubeconfigs and connections. Its typed
 discovery of another cluster, and urllib3 repeats a DELETE by itself (facts/libraries#kubernetes-time-outs-and-repeats).
 """
 
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
-if TYPE_CHECKING:  # the libraries of the client are slow to import
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.core.cluster.context import Context
+lazy from portkey_migrate.systems.kube.api import Kube
 
 
 def kube_of(context: Context, side: str) -> Kube:

@@ -32,6 +32,7 @@ from portkey_migrate.systems.kube.container_log import ContainerLogs
 from portkey_migrate.systems.kube.http_client import ApiReply, Body, HttpClient, RequestFailed
 from portkey_migrate.systems.kube.questions import KubeQuestions
 from portkey_migrate.systems.settings import KubeContext
+lazy from portkey_migrate.systems.kube import certificates
 
 READ, WRITE = 15.0, 60.0  # seconds without data; with a frozen etcd, the server replies with a 504 after 60
 _RETRY_DELAYS = (0.01, 1.2)  # seconds before a read is repeated; a single error must not lengthen a downtime
@@ -362,8 +363,6 @@ class Kube(KubeQuestions, ContainerLogs):
 
     def _with_new_key(self, fields: dict[str, Any]) -> dict[str, Any]:
         """The fields of a Secret of `traffic/relays/objects.py`."""
-        from portkey_migrate.systems.kube import certificates
-
         if fields.pop("new-authority", False):
             return {**fields, "data": certificates.new_authority()}
         wanted, plain = fields.pop("certificate"), fields.pop("plain-data")

@@ -8,16 +8,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 from urllib.parse import quote
 
 from portkey_migrate.core.errors import UnknownName, Unreachable
 from portkey_migrate.core.model.kind_names import BARE_KINDS, group_and_kind, kind_name
 from portkey_migrate.core.model.known_products import products_of_kind
 from portkey_migrate.core.text import shell_line
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.http_client import ApiReply
+lazy from portkey_migrate.systems.kube.http_client import ApiReply
 
 # ---- how a kind is addressed in the API and with kubectl ----
 

@@ -1,14 +1,12 @@
 """Treats the Pods that mount some claims of a namespace as one object, `ClaimUsers`. Its name has the claims, with commas between them."""
 
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Observation, Ref, value_at
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.reader import Reader
+lazy from portkey_migrate.systems.kube.reader import Reader
 
 KIND = "ClaimUsers"
 #: Fields of the object: the names of the Pods that were not deleted yet, and of those that were and can still write.

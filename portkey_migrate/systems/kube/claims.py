@@ -2,13 +2,11 @@
 
 from collections.abc import Mapping
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.systems.kube.catalog import url
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.systems.kube.api import Kube
 
 
 def refusal_of_claim(kube: Kube, ref: Ref, spec: Mapping[str, Any]) -> str:

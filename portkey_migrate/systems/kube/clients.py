@@ -6,14 +6,11 @@ Both clusters have objects of the same names, so a command that follows the curr
 
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import kube_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.core.cluster.context import Context
+lazy from portkey_migrate.systems.kube.api import Kube
 
 
 @dataclass(frozen=True)

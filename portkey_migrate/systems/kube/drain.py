@@ -8,7 +8,7 @@ Longhorn's Pods are never deleted. Those that serve its volumes are evicted last
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.drained_pods import (
     budgets_of,
@@ -22,9 +22,7 @@ from portkey_migrate.core.cluster.drained_pods import (
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.systems.kube.catalog import url
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.reader import Reader
+lazy from portkey_migrate.systems.kube.reader import Reader
 
 #: Fields of the object. `pods`: still to be evicted. `blocked`: those whose budget can never be met. `ending`: evicted, but not gone yet.
 #: `protected`: Pods of Longhorn whose turn has not come.

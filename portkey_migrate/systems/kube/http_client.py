@@ -24,6 +24,7 @@ from kubernetes.client.configuration import Configuration
 from urllib3.connection import HTTPSConnection
 from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
 from urllib3.util.ssl_match_hostname import CertificateError
+lazy import socks
 
 from portkey_migrate import __version__
 from portkey_migrate.core.errors import NoKubeconfig, NoReply
@@ -226,8 +227,6 @@ def _is_socks(proxy: str) -> bool:
 
 def _through_socks(proxy: str, host: str, port: int) -> socket.socket:
     """The proxy looks the name up, as it does for kubectl."""
-    import socks
-
     address = urlsplit(proxy)
     user, password = (unquote(text) if text else None for text in (address.username, address.password))
     place = {"proxy_type": socks.SOCKS5, "proxy_addr": address.hostname, "proxy_port": address.port, "proxy_rdns": True}

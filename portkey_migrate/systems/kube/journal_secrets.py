@@ -9,14 +9,12 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, OWN_NAMESPACE
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
 from portkey_migrate.systems.kube.catalog import url
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.systems.kube.api import Kube
 
 PART_SIZE = 1000 * 1024  # bytes; a Secret holds 1024 KiB
 _FURTHER_PARTS = 7  # a role has to name each Secret

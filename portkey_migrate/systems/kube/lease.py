@@ -10,17 +10,15 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from email.utils import parsedate_to_datetime
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.names import LEASE, OWN_NAMESPACE
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
 from portkey_migrate.systems.kube.catalog import url
 from portkey_migrate.systems.kube.http_client import ApiReply
 from portkey_migrate.systems.kube.journal_secrets import parse_position, position_text
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.ports import Clock
-    from portkey_migrate.systems.kube.api import Kube
+lazy from portkey_migrate.core.ports import Clock
+lazy from portkey_migrate.systems.kube.api import Kube
 
 DURATION = 45  # seconds after its last renewal in which a Lease is held
 _TIMEOUT = 5.0

@@ -4,17 +4,14 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import value_at
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Kind
 from portkey_migrate.systems.kube.mentions import MENTIONS, Mentions
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.reader import Reader
-
+lazy from portkey_migrate.systems.kube.reader import Reader
 
 Manifest = Mapping[str, Any]
 #: Requests only metadata if the server supports it, so that no values of Secrets are sent.

@@ -5,14 +5,12 @@ The annotation in which `kubectl apply` keeps its manifest can hold the values o
 
 import json
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.model import Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.reader import Reader
+lazy from portkey_migrate.systems.kube.reader import Reader
 
 Object = Mapping[str, Any]
 

@@ -6,7 +6,7 @@ Pod gets this mark too. So an undo changes every Pod, and a delayed duplicate of
 
 import json
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.names import MARK, MARK_FIELD, RELAY_LABEL, RELAY_STATE_LABEL
@@ -14,9 +14,7 @@ from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.relays import ACTIVE
 from portkey_migrate.core.text import shell_line
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.reader import Reader
+lazy from portkey_migrate.systems.kube.reader import Reader
 
 KIND = "Relay"
 #: The field of the object, and those that a change sends with it: `Relay.name` and `Relay.labels`.

@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import escape_key, split_path
 from portkey_migrate.core.plan.secrets import HIDDEN, hide
+lazy from portkey_migrate.systems.kube import certificates
 
 _PREFIX = "hmac:"
 #: A field that a masked Secret has if it holds a CA.
@@ -36,8 +37,6 @@ def masked(key: bytes, thing: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _is_authority(stored: str | None) -> bool:
-    from portkey_migrate.systems.kube import certificates
-
     return certificates.is_authority(_decoded(stored or ""))
 
 

@@ -12,7 +12,7 @@ Each request follows from the objects alone, so any later command can go on.
 
 import json
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.local_images import Replacement, is_local, local_template, own_template
@@ -20,9 +20,7 @@ from portkey_migrate.core.cluster.workloads import is_owned
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, unflatten, value_at
 from portkey_migrate.core.model.changes import annotation_path
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.reader import Reader
+lazy from portkey_migrate.systems.kube.reader import Reader
 
 Object = Mapping[str, Any]
 

@@ -6,13 +6,11 @@ No patch can change that folder, so the volume is deleted and created again with
 
 from collections.abc import Mapping
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Observation, Ref, value_at
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.reader import Reader
+lazy from portkey_migrate.systems.kube.reader import Reader
 
 KIND = "VolumePlace"
 #: Fields of the object. `place` is MACHINE:PATH, or "" while the volume is missing or is being deleted.

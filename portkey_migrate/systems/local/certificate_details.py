@@ -1,5 +1,7 @@
 """Reads the names and the validity of a certificate. `ssl` shows them only for one that it has verified."""
 
+lazy from cryptography import x509
+
 from portkey_migrate.core.model.answers import Certificate
 
 
@@ -7,8 +9,6 @@ def details_of(der: bytes) -> Certificate | None:
     """None if there is no certificate, or if it cannot be parsed."""
     if not der:
         return None
-    from cryptography import x509
-
     try:
         certificate = x509.load_der_x509_certificate(der)
         extensions = (extension.value for extension in certificate.extensions)

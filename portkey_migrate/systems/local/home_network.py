@@ -4,6 +4,9 @@ import socket
 from contextlib import suppress
 from pathlib import Path
 
+lazy import psutil
+lazy from dns import exception, message, query, rcode, rdatatype, resolver
+
 from portkey_migrate.core.ports import DnsReply
 
 #: With systemd-resolved, the first file names only its local stub.
@@ -12,8 +15,6 @@ _RESOLVER_FILES = ("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf")
 
 class RealHomeNetwork:
     def query(self, address: str, port: int, name: str, timeout: float) -> DnsReply:
-        from dns import exception, message, query, rcode, rdatatype
-
         try:
             reply = query.udp(message.make_query(name, rdatatype.A), address, timeout, port)
         except (exception.DNSException, OSError, ValueError) as error:
@@ -21,8 +22,6 @@ class RealHomeNetwork:
         return DnsReply(rcode.to_text(reply.rcode()), any(records.rdtype == rdatatype.A for records in reply.answer))
 
     def name_servers(self) -> list[str]:
-        from dns import exception, resolver
-
         servers: list[str] = []
         for file in _RESOLVER_FILES:
             with suppress(exception.DNSException, ValueError):
@@ -37,8 +36,6 @@ class RealHomeNetwork:
         return any(name.lower() in line.partition("#")[0].split()[1:] for line in lines)
 
     def tunnel_to(self, address: str) -> str:
-        import psutil
-
         try:
             with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
                 probe.connect((address, 9))  # this only chooses a route, and sends nothing

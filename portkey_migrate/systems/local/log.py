@@ -14,6 +14,8 @@ from types import SimpleNamespace
 from typing import IO, Any, TextIO
 from urllib.parse import urlsplit
 
+lazy import structlog
+
 from portkey_migrate.core.ports import Attended, Clock, CommandResult, HttpReply, PortReply, Ports, RunAttended, Transport
 
 _loggers: list[Any] = []
@@ -21,15 +23,11 @@ _loggers: list[Any] = []
 
 def to_file(file: TextIO) -> AbstractContextManager[None]:
     """Writes each line as JSON. Nothing is synced: the journal is the record, and a sync would add to a downtime."""
-    import structlog
-
     return _writing(structlog.WriteLogger(file), structlog.processors.JSONRenderer(default=str))
 
 
 def to_screen(show: Callable[[str], None]) -> AbstractContextManager[None]:
     """Shows each line as its time, its event and `key=value` pairs. `show` has to escape it."""
-    import structlog
-
     pairs = structlog.processors.LogfmtRenderer(key_order=("subject", "transition", "step", "attempt"), drop_missing=True, bool_as_flag=False)
 
     def render(logger: Any, level: str, line: MutableMapping[str, Any]) -> str:
@@ -42,8 +40,6 @@ def to_screen(show: Callable[[str], None]) -> AbstractContextManager[None]:
 
 @contextmanager
 def _writing(output: Any, render: Any) -> Iterator[None]:
-    import structlog
-
     logger = structlog.BoundLogger(output, [structlog.contextvars.merge_contextvars, render], {})
     _loggers.append(logger)
     try:
@@ -54,15 +50,11 @@ def _writing(output: Any, render: Any) -> Iterator[None]:
 
 def bound(**values: Any) -> AbstractContextManager[None]:
     """Adds values to each line that this thread writes inside the block."""
-    import structlog
-
     return structlog.contextvars.bound_contextvars(**values)
 
 
 def attempt(clock: Clock, number: int, **values: Any) -> None:
     """Logs an attempt of the step that is bound. Later lines of the step carry its number."""
-    import structlog
-
     structlog.contextvars.bind_contextvars(attempt=number)
     write(clock, "attempt", **values)
 

@@ -4,11 +4,10 @@ A call that changes something returns the id of a task, and an error can still h
 The text of an error is the HTTP reason phrase, and a missing VM is a 500 (facts/proxmox#errors).
 """
 
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
-if TYPE_CHECKING:  # the libraries of the client are slow to import
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.systems.proxmox.questions import ProxmoxQuestions
+lazy from portkey_migrate.core.cluster.context import Context
+lazy from portkey_migrate.systems.proxmox.questions import ProxmoxQuestions
 
 
 def proxmox_of(context: Context) -> ProxmoxQuestions:

@@ -6,7 +6,7 @@ Their content stays in memory. It travels only through standard input and output
 import json
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.errors import NoReply, SendRefused, Unreachable
@@ -21,9 +21,7 @@ from portkey_migrate.traffic.acme import contents
 from portkey_migrate.traffic.acme.contents import Content
 from portkey_migrate.traffic.acme.resolvers import Traefik, counterpart, traefiks_of
 from portkey_migrate.traffic.acme.served import presented
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.kube.exported import ExportedKube
+lazy from portkey_migrate.systems.kube.exported import ExportedKube
 
 SYSTEM = "traefik-certificates"
 IS_CURRENT = "is-current"

@@ -10,7 +10,7 @@ from portkey_migrate.apps.gitops.argocd import engine as argocd
 from portkey_migrate.core.items import Undo, step_of
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.core.steps import Step
-from portkey_migrate.journal import queries, tables, writer
+from portkey_migrate.journal import acceptance, file, queries, tables, writer
 from portkey_migrate.journal.commit import Commits
 from portkey_migrate.journal.rows import Row, change_text, undo_text
 from portkey_migrate.journal.tables import Rows
@@ -78,7 +78,7 @@ def overwrite_recorded_change(patch: pytest.MonkeyPatch) -> None:
     A step that is sent in parts is left alone: its change is computed again for each part.
     """
     statements = tuple(statement for statement in tables.schema() if " rows_once " not in statement)
-    for module in (tables, queries):
+    for module in (acceptance, file, queries):
         patch.setattr(module, "schema", lambda: statements)
     original = writer.Journal.done
 

@@ -18,7 +18,6 @@ from portkey_migrate.moves.control.transitions import Outcome, Transitions
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.readiness.look_ahead import LookAhead
 from portkey_migrate.moves.subjects.subjects import Subjects
-from portkey_migrate.systems.kube import api
 from portkey_migrate.systems.settings import KubeContext, load_settings
 from tests.machines.talos.conftest import FACTS, SETTINGS
 from tests.machines.talos.fake_talosctl import Machine, Talosctl
@@ -137,7 +136,7 @@ def computer(folder_in_memory: Path, monkeypatch: pytest.MonkeyPatch) -> Compute
         def list(self, kind: str, namespace: str = "") -> Any:
             return self.api.list(kind, namespace)
 
-    monkeypatch.setattr(api, "Kube", Kube)
+    monkeypatch.setattr("portkey_migrate.commands.session.connections.Kube", Kube)
     folder = folder_in_memory / ".config" / "portkey-migrate"
     folder.mkdir(parents=True)
     file = folder_in_memory / "k3s.yaml"

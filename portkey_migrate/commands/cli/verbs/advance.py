@@ -3,6 +3,7 @@
 import click
 
 from portkey_migrate.commands.cli import completion, options, run_command, subjects
+lazy from portkey_migrate.commands.cli.verbs import plan
 
 
 @click.command("advance", cls=run_command.Verb)
@@ -21,8 +22,6 @@ def command(subject: tuple[str, ...], to: str | None, *, once: bool, dry_run: bo
     """
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     if dry_run:
-        from portkey_migrate.commands.cli.verbs import plan
-
         return plan.show(shared, wanted)
     goes_on = shared.is_attended and not once
     return run_command.run("advance", shared, wanted, lambda session: session.advance(wanted, to, goes_on=goes_on))

@@ -5,6 +5,9 @@ import click
 from portkey_migrate.commands.cli import options, printing
 from portkey_migrate.commands.cli.run_command import SharedOptions, Verb
 from portkey_migrate.commands.report.drawing.pages import Lines
+lazy from portkey_migrate.commands.cli.team_status import TeamStatus
+lazy from portkey_migrate.commands.report.team import messages
+lazy from portkey_migrate.journal import seal
 
 
 @click.command("announce", cls=Verb)
@@ -15,10 +18,6 @@ def command(shared: SharedOptions) -> None:
 
     The texts come from `tell:` in phases/apps.yaml. Times are in the time zone of the plan. It sends nothing.
     """
-    from portkey_migrate.commands.cli.team_status import TeamStatus
-    from portkey_migrate.commands.report.team import messages
-    from portkey_migrate.journal import seal
-
     seal.refuse_untrusted(shared.state_folder)  # its author could decide what people are told
     plan = shared.plan()  # an error of the plan is an error of this command
     page = TeamStatus(shared).page()

@@ -8,6 +8,9 @@ from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.doctor import Doctor
 from portkey_migrate.core.errors import MigrateError, Refused, Usage
 from portkey_migrate.journal.read import load
+lazy from portkey_migrate.commands.session import doctor
+lazy from portkey_migrate.commands.session.prompts import Prompter
+lazy from portkey_migrate.commands.session.repair import Repairs
 
 
 @click.command("doctor", cls=run_command.Verb, busy="Trying each connection")
@@ -24,8 +27,6 @@ def command(shared: run_command.SharedOptions, *, repair: bool) -> int:
     With --repair, it hands the fields that `migrate` still manages to kubectl, Helm, Flux and Argo CD, and lists the removed settings that are
     still in effect. It shows the objects and asks first. It also works without K3s, and after `migrate finish`.
     """
-    from portkey_migrate.commands.session import doctor
-
     if repair:
         return _repair(shared)
     findings, world = doctor.examine(shared.plan_folder, shared.state_folder, shared.options())
@@ -35,9 +36,6 @@ def command(shared: run_command.SharedOptions, *, repair: bool) -> int:
 
 
 def _repair(shared: run_command.SharedOptions) -> int:
-    from portkey_migrate.commands.session.prompts import Prompter
-    from portkey_migrate.commands.session.repair import Repairs
-
     given = shared.options()
     printing.busy_with("Reading all objects")
     repairs = Repairs.read(shared.plan_folder, shared.state_folder, given)

@@ -3,6 +3,7 @@
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
+lazy from portkey_migrate.commands.session import git
 
 
 @click.command("git", cls=run_command.Verb, busy="Reading the clusters")
@@ -15,8 +16,6 @@ def command(shared: run_command.SharedOptions) -> None:
     The files go into git/ beside phases/, with the paths that they get in your repository. They point to your own directories, and hold no secrets.
     One of them explains how to rebuild the cluster, even without GitOps. The command reads both clusters, changes neither, and pushes nothing.
     """
-    from portkey_migrate.commands.session import git
-
     with shared.view(needs_journal=False) as viewer:
         viewer.reads.widen()
         folder, rebuild = git.read(viewer.subjects)

@@ -7,6 +7,8 @@ from portkey_migrate.commands.cli.subjects import KIND_NAMES
 from portkey_migrate.commands.report.graph import Diagram, StateDiagram, state_diagram
 from portkey_migrate.core.model import App, Entry, Node, Task
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+lazy from portkey_migrate.commands.cli import task_checks
+lazy from portkey_migrate.moves import kinds, methods
 
 
 @click.command("graph", cls=run_command.Verb)
@@ -28,16 +30,11 @@ def command(subject: tuple[str, ...], shared: run_command.SharedOptions) -> None
 
 
 def _diagram_of_kind(kind: str) -> StateDiagram:
-    from portkey_migrate.commands.cli import task_checks
-    from portkey_migrate.moves import kinds
-
     life = kinds.lifecycle(kind, "")
     return StateDiagram(kind, "", life.states, state_diagram(kind, life, among_steps=task_checks.of_kind(kind)))
 
 
 def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> StateDiagram:
-    from portkey_migrate.commands.cli import task_checks
-
     plan, snapshot = shared.plan(), run_command.trusted_snapshot(shared.state_folder)
     kind, name = subject.split("/", 1)
     known = next((known for known in snapshot.subjects if known.id == subject), None) if snapshot else None
@@ -49,8 +46,6 @@ def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> Stat
 
 def _lifecycle_of(kind: str, method_name: str, strategy: str, name: str) -> Lifecycle:
     """The states and the checks of one method. All of its kind if this version does not know the method."""
-    from portkey_migrate.moves import kinds, methods
-
     method = methods.method_for(method_name, strategy)
     if method is None:
         return kinds.lifecycle(kind, method_name)

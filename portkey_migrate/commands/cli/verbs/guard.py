@@ -3,7 +3,6 @@
 import sys
 from contextlib import suppress
 from datetime import timedelta
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,10 +12,11 @@ from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
 from portkey_migrate.core.text import count
 from portkey_migrate.journal.read import load
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.session.guard import Finding
-    from portkey_migrate.commands.session.viewer import Viewer
+lazy from portkey_migrate.commands.cli.team_status import TeamStatus
+lazy from portkey_migrate.commands.report.team import messages
+lazy from portkey_migrate.commands.session.guard import Finding, Guard
+lazy from portkey_migrate.commands.session.viewer import Viewer
+lazy from portkey_migrate.journal import guard_file, seal
 
 SOMETHING_IS_WRONG = 9
 #: A window is announced this long before it opens.
@@ -33,9 +33,6 @@ def command(shared: SharedOptions) -> int:
     that a rollback cannot carry back (such as a new image), outdated relays, and a soak that is over. It also announces the next window, one day
     ahead. It changes no cluster. Exit 9 as long as something is wrong.
     """
-    from portkey_migrate.commands.session.guard import Guard
-    from portkey_migrate.journal import guard_file, seal
-
     seal.refuse_untrusted(shared.state_folder)
     if load(shared.state_folder) is None:
         with suppress(Refused, Unreachable, Usage), shared.view() as viewer:
@@ -76,10 +73,6 @@ def _show_on_terminal(line: str) -> None:
 
 def _announcement(shared: SharedOptions, viewer: Viewer) -> list[Finding]:
     """The next window of the apps that are prepared. Others cannot move in it yet."""
-    from portkey_migrate.commands.cli.team_status import TeamStatus
-    from portkey_migrate.commands.report.team import messages
-    from portkey_migrate.commands.session.guard import Finding
-
     now = viewer.subjects.ports.clock.now()
     page = TeamStatus(shared).page()
     prepared = {app.subject.partition("/")[2] for app in page.apps if app.prepared}

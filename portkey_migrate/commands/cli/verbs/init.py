@@ -11,6 +11,8 @@ from portkey_migrate.commands.report.init import InitPage, ReplanPage
 from portkey_migrate.core.errors import NoPlan, PlanInvalid, Usage
 from portkey_migrate.core.model.boards import BOARDS
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
+lazy from portkey_migrate.commands.session import init, plan_folder
+lazy from portkey_migrate.commands.session.replan import replan as update_plan
 
 STRATEGIES = ROLLING, ALL_AT_ONCE
 
@@ -64,9 +66,6 @@ def command(
     without it, the command shows what has changed in the clusters since. The warnings are shortened to fit on one screen, and `-o wide`
     shows all of them.
     """
-    from portkey_migrate.commands.session import init, plan_folder
-    from portkey_migrate.commands.session.replan import replan as update_plan
-
     folder = paths.home_or_here(shared.home)
     state = paths.state(shared.state, shared.home, new=True)
     is_named = click.get_current_context().get_parameter_source("strategy") is not ParameterSource.DEFAULT

@@ -4,6 +4,8 @@ import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.inventory import InventoryPage
+lazy from portkey_migrate.commands.session import inventory
+lazy from portkey_migrate.commands.session.plan_files import load_draft
 
 
 @click.command("inventory", cls=run_command.Verb, busy="Reading the cluster")
@@ -16,9 +18,6 @@ def command(shared: run_command.SharedOptions) -> None:
     An object belongs to an app, is shared, is part of the platform, is left behind, or is unassigned. The command reads K3s and the plan, and works
     before Talos exists and while decisions are open. It sends no request to an app, and exits with 0 even if an app is blocked.
     """
-    from portkey_migrate.commands.session import inventory
-    from portkey_migrate.commands.session.plan_files import load_draft
-
     plan, undecided = load_draft(shared.plan_folder)
     with shared.view(needs_journal=False, draft=plan) as viewer:
         viewer.reads.widen()

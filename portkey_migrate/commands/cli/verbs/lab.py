@@ -11,6 +11,7 @@ from portkey_migrate.commands.report.rehearsal import Rehearsal, lab_start
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import aliases
 from portkey_migrate.core.text import shell_line
+lazy from portkey_migrate.commands.rehearsal import lab_session
 
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
@@ -35,8 +36,6 @@ def up(world: str, seed: int, shared: run_command.SharedOptions) -> None:
 
     kubectl works on the simulated clusters too. Time passes in the lab only while `migrate` runs, and with `migrate lab wait 1h`.
     """
-    from portkey_migrate.commands.rehearsal import lab_session
-
     exports = lab_session.up(world=world, seed=seed, folder=paths.home_or_here(shared.home))
     printing.result(Lines(tuple(f"export {name}={shell_line([value])}" for name, value in exports.items())), "name")
     next_ = lab_session.first_command(world) if paths.has_plan(shared.home) else "migrate init"
@@ -51,16 +50,12 @@ def up(world: str, seed: int, shared: run_command.SharedOptions) -> None:
 def wait(duration: str) -> None:
     """Lets time pass in the lab: 90s, 15m, 48h, 7d."""
     passing = seconds(duration)
-    from portkey_migrate.commands.rehearsal import lab_session
-
     printing.result(Lines((lab_session.wait(passing),)))
 
 
 @command.command("users")
 def users() -> None:
     """Shows what users of the apps see now."""
-    from portkey_migrate.commands.rehearsal import lab_session
-
     printing.result(Lines(tuple(lab_session.users())))
 
 
@@ -73,8 +68,6 @@ def break_(fault: str, subject: tuple[str, ...]) -> None:
     A scenario affects one app: the one you name, or else the first one.
     """
     wanted = subjects.parse(subject)
-    from portkey_migrate.commands.rehearsal import lab_session
-
     printing.result(Lines((lab_session.break_(aliases.scenario_or_fault(fault), wanted.partition("/")[2] if wanted else ""),)))
 
 
@@ -83,8 +76,6 @@ def break_(fault: str, subject: tuple[str, ...]) -> None:
 @printing.busy("Comparing the writes")
 def verdict(output: str) -> int:
     """Reports what users saw during all moves so far. Exit 11 if something went wrong for them."""
-    from portkey_migrate.commands.rehearsal import lab_session
-
     page = Rehearsal(lab_session.verdict())
     printing.result(page, output)
     return page.exit
@@ -93,8 +84,6 @@ def verdict(output: str) -> int:
 @command.command("down")
 def down() -> None:
     """Stops the lab. Its journal stays in state/lab/."""
-    from portkey_migrate.commands.rehearsal import lab_session
-
     lab_session.down()
     sys.stderr.write("The lab has stopped. Now run: unset PORTKEY_MIGRATE_LAB PORTKEY_MIGRATE_STATE\n")
 

@@ -3,6 +3,7 @@
 import click
 
 from portkey_migrate.commands.cli import options, plan_duration, printing, run_command
+lazy from portkey_migrate.commands.session import lint
 
 ONLY_WARNINGS = 4
 
@@ -13,8 +14,6 @@ ONLY_WARNINGS = 4
 @options.folders
 def command(strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Checks the plan in phases/ and lists faults and warnings as file:line:column. It connects to no cluster."""
-    from portkey_migrate.commands.session import lint
-
     run_command.warn_unverified(shared.state_folder)
     plan = shared.plan()
     plan_duration.save(plan)

@@ -5,6 +5,7 @@ import click
 from portkey_migrate.commands.cli import journal_status, options, plan_duration, printing, run_command, subjects
 from portkey_migrate.commands.cli.lab_hints import LabHints
 from portkey_migrate.commands.report.preflight import Preflight
+lazy from portkey_migrate.commands.session import end_of_k3s, preflight
 
 REFUSED, ONLY_WARNINGS = 3, 4
 
@@ -24,8 +25,6 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
     The result for the whole plan fits on one screen. `-o wide` shows every finding with its fix, and lists the passed checks.
     It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
     """
-    from portkey_migrate.commands.session import end_of_k3s, preflight
-
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     with shared.view() as viewer:
         plan_duration.save(viewer.plan)

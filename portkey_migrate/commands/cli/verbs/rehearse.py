@@ -7,6 +7,7 @@ import click
 from portkey_migrate.commands.cli import completion, options, printing, run_command, subjects
 from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.core.model import aliases
+lazy from portkey_migrate.commands.rehearsal.rehearse import rehearse
 
 
 @click.command("rehearse", cls=run_command.Verb, busy="Rehearsing in the lab")
@@ -37,8 +38,6 @@ def command(subject: tuple[str, ...], shared: run_command.SharedOptions, **value
 
     It uses no real cluster and does not open state/journal.db. Exit 0 clean or skipped, 3 blocked, 11 not clean.
     """
-    from portkey_migrate.commands.rehearsal.rehearse import rehearse
-
     wanted = run_command.known_subject(shared, subjects.parse(subject, everything=True))
     chosen = {name: values[name] for name in ("seed", "world", "to", "rollback_at", "kill")}
     chosen |= {name: values[name] and aliases.scenario_or_fault(values[name]) for name in ("scenario", "fault")}

@@ -5,6 +5,9 @@ import click
 from portkey_migrate.commands.cli import options, printing
 from portkey_migrate.commands.cli.run_command import SharedOptions, Verb
 from portkey_migrate.commands.report.drawing import formats
+lazy from portkey_migrate.commands.cli.team_status import TeamStatus
+lazy from portkey_migrate.commands.report.team.team_report import TeamReport
+lazy from portkey_migrate.commands.web import html
 
 HTML = "html"
 
@@ -20,13 +23,8 @@ def command(shared: SharedOptions) -> None:
 
     Times are in the time zone of the plan.
     """
-    from portkey_migrate.commands.cli.team_status import TeamStatus
-    from portkey_migrate.commands.report.team.team_report import TeamReport
-
     page = TeamStatus(shared).page()
     if shared.output == HTML:
-        from portkey_migrate.commands.web import html
-
         printing.document(html.page(page))
     else:
         printing.result(TeamReport(page), shared.output)

@@ -1,7 +1,6 @@
 """The permissions that the plan needs, from the list that `permissions-suffice` asks for."""
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 import click
 
@@ -9,11 +8,15 @@ from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.roles import Manifest, Roles
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
 from portkey_migrate.core.groups import grouped
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.session.session import Viewer
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.moves.checks.permissions import Permission
+lazy from portkey_migrate.apps.platform.copy.comparison import RENEWING_KINDS
+lazy from portkey_migrate.commands.session import roles
+lazy from portkey_migrate.commands.session.session import Viewer
+lazy from portkey_migrate.core.cluster.context import Context
+lazy from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
+lazy from portkey_migrate.moves.checks import permissions
+lazy from portkey_migrate.moves.checks.permissions import Permission
+lazy from portkey_migrate.systems.ceph import capabilities
+lazy from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules, with_journal_copy, with_lease
 
 
 @click.command("roles", cls=run_command.Verb, busy="Listing the permissions")
@@ -35,13 +38,6 @@ def command(side: str | None, shared: run_command.SharedOptions) -> None:
 
 
 def _roles(viewer: Viewer) -> Roles:
-    from portkey_migrate.apps.platform.copy.comparison import RENEWING_KINDS
-    from portkey_migrate.commands.session import roles
-    from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
-    from portkey_migrate.moves.checks import permissions
-    from portkey_migrate.systems.ceph import capabilities
-    from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules, with_journal_copy, with_lease
-
     contexts, incomplete = _contexts(viewer)
     listed = {permission._replace(namespace="", without_it="") for context in contexts for permission in permissions.permissions_of(context)}
     listed |= {permission._replace(namespace="") for context in contexts for permission in permissions.optional_permissions(context)}
@@ -85,8 +81,6 @@ def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
 
     Nodes, and apps that cannot be read from the clusters, get the typical context of their method.
     """
-    from portkey_migrate.commands.session import roles
-
     out, incomplete = [], ""
     for name, app in viewer.plan.apps.items():
         subject = viewer.subjects.find(f"app/{name}")

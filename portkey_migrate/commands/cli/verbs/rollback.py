@@ -8,6 +8,7 @@ from portkey_migrate.commands.cli import completion, options, printing, run_comm
 from portkey_migrate.commands.report.rollback import RollbackDryRun, RollbackRunbooks
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.journal import file
+lazy from portkey_migrate.commands.session import session
 
 
 @click.command("rollback", cls=run_command.Verb)
@@ -43,14 +44,12 @@ def command(subject: tuple[str, ...], to: str | None, dry_run: bool, shared: run
         printing.result(_dry_run(shared, wanted, to), shared.output)
         return 0
     return run_command.run(
-        "rollback", shared, wanted, lambda session: session.restore_from_snapshots() if shared.from_snapshots else session.rollback(wanted, to)
+        "rollback", shared, wanted, lambda opened: opened.restore_from_snapshots() if shared.from_snapshots else opened.rollback(wanted, to)
     )
 
 
 def _dry_run(shared: run_command.SharedOptions, subject: str, to: str | None) -> RollbackDryRun:
     """Before the first move, no cluster is asked."""
-    from portkey_migrate.commands.session import session
-
     runbooks = RollbackRunbooks.read(shared.state_folder, subject, None if os.environ.get("PORTKEY_MIGRATE_LAB") else "real")
     if not file.path_of(shared.state_folder).exists():
         return RollbackDryRun(runbooks)

@@ -5,6 +5,9 @@ import click
 from portkey_migrate.commands.cli import options, printing, progress_output, run_command
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.core.errors import Usage
+lazy from portkey_migrate.commands.cli.team_status import TeamStatus
+lazy from portkey_migrate.systems.local.installation import command_for_extras
+lazy from portkey_migrate.systems.local.real import RealIds
 
 _EXTRA = ("anyio", "segno", "starlette", "uvicorn")
 
@@ -24,16 +27,11 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
     Without --lan only this computer can open it. It changes nothing and never blocks another command.
     """
     try:
-        from portkey_migrate.commands.web import qr_code, server
+        from portkey_migrate.commands.web import qr_code, server  # noqa: PLC0415 - a missing extra has to fail here
     except ModuleNotFoundError as error:
         if error.name not in _EXTRA:
             raise
-        from portkey_migrate.systems.local.installation import command_for_extras
-
         raise Usage("`migrate serve` needs portkey-migrate[serve], which is not installed", hint=command_for_extras()) from None
-    from portkey_migrate.commands.cli.team_status import TeamStatus
-    from portkey_migrate.systems.local.real import RealIds
-
     if bool(cert) != bool(key):
         raise Usage("--cert and --key are needed together", hint="migrate serve --help")
     if cert:

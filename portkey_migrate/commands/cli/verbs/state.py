@@ -11,6 +11,12 @@ from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Side
+lazy from portkey_migrate.commands.session.connections import environment
+lazy from portkey_migrate.commands.session.recovery import backup as backups
+lazy from portkey_migrate.commands.session.recovery.restore import Request, Restore, compare_with_clusters
+lazy from portkey_migrate.journal import restoration
+lazy from portkey_migrate.journal.writer import Journal
+lazy from portkey_migrate.moves.control.transitions import Outcome
 
 _SIDES: dict[str, Side] = {"k3s": "source", "talos": "target"}
 _passphrase_from = click.option(
@@ -40,11 +46,6 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, shared
     It goes into both clusters, and into FILE. The first run sets the passphrase.
     `age --decrypt FILE | tar xz` also opens the file.
     """
-    from portkey_migrate.commands.session.connections import environment
-    from portkey_migrate.commands.session.recovery import backup as backups
-    from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.control.transitions import Outcome
-
     file = file and file.expanduser().absolute()
     connections = environment(shared.options(), shared.plan())
     has_journal = Journal.exists(shared.state_folder, connections.name)
@@ -83,10 +84,6 @@ def restore(
     The copy comes from the clusters, or from FILE. The clusters show what was done after it. No app is changed. If the directory has no
     plan, the plan is restored too.
     """
-    from portkey_migrate.commands.session.recovery.restore import Request, Restore, compare_with_clusters
-    from portkey_migrate.journal import restoration
-    from portkey_migrate.journal.writer import Journal
-
     stated = dict(map(_statement, newest_data))
     if newest and file is None:
         raise Usage("--newest needs a FILE", hint="migrate state restore")

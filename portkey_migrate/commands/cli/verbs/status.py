@@ -7,6 +7,8 @@ from portkey_migrate.commands.cli.run_command import SharedOptions, Verb, known_
 from portkey_migrate.commands.report.drawing.pages import Page
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.hints import arguments
+lazy from portkey_migrate.commands.report.status.subject_page import SubjectPage
+lazy from portkey_migrate.systems.local.real import RealClock
 
 _INTERVAL = 2.0  # seconds
 
@@ -32,8 +34,6 @@ def command(subject: tuple[str, ...], watch: bool, shared: SharedOptions) -> int
         if found is None:
             known_subject(shared, wanted)  # suggests the nearest name
             raise Usage(f"{wanted} has not begun", why="the journal has no entry for it", hint=f"migrate plan {arguments(wanted)}")
-        from portkey_migrate.commands.report.status.subject_page import SubjectPage
-
         return SubjectPage(report, found)
 
     if not watch:
@@ -41,8 +41,6 @@ def command(subject: tuple[str, ...], watch: bool, shared: SharedOptions) -> int
         return 0
     if not printing.redraws():
         raise Usage("--watch needs a terminal", hint="migrate status")
-    from portkey_migrate.systems.local.real import RealClock
-
     try:
         while True:
             printing.screen(page(), shared.output)

@@ -4,6 +4,7 @@ import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.core.errors import Refused
+lazy from portkey_migrate.commands.session import talos
 
 
 @click.command("talos", cls=run_command.Verb, busy="Writing the files")
@@ -15,8 +16,6 @@ def command(shared: run_command.SharedOptions) -> None:
     The patches go into talos/machines/, with a page of talosctl commands that change, add and upgrade a node. They hold no secrets, and a
     file that you have edited stays as it is. The command reads only the journal and the plan. `migrate finish` runs it too.
     """
-    from portkey_migrate.commands.session import talos
-
     with shared.view() as viewer:
         page = talos.write(viewer.subjects, viewer.connections, shared.state_folder)
     if page is None:

@@ -7,6 +7,10 @@ import click
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.core.errors import Usage
+lazy from portkey_migrate.commands.report.trust import Contents
+lazy from portkey_migrate.commands.session.session import Prompter
+lazy from portkey_migrate.journal.acceptance import accept
+lazy from portkey_migrate.systems.local.real import RealClock, RealIds
 
 
 @click.command("trust", cls=run_command.Verb)
@@ -20,8 +24,6 @@ def command(shared: run_command.SharedOptions) -> None:
     Commands refuse a journal from a repository, another computer or a backup, and one that another program has changed: it could make them delete
     objects that its author chose. To accept it, type the name of the plan, or give it with --confirm.
     """
-    from portkey_migrate.commands.report.trust import Contents
-
     run_command.warn_unverified(shared.state_folder)
     plan = shared.plan()
     page = Contents.read(shared.state_folder, UTC if shared.utc else None)
@@ -31,10 +33,6 @@ def command(shared: run_command.SharedOptions) -> None:
 
 
 def _accept(shared: run_command.SharedOptions, name: str) -> None:
-    from portkey_migrate.commands.session.session import Prompter
-    from portkey_migrate.journal.acceptance import accept
-    from portkey_migrate.systems.local.real import RealClock, RealIds
-
     operator, hint = Prompter(shared.options(), None), f"migrate trust --confirm {name}"
     if not operator.can_answer(severe=True, name=name):
         raise Usage("the journal was not accepted: there is no terminal to type the name of the plan", hint=hint)

@@ -5,11 +5,10 @@ import re
 import click
 
 from portkey_migrate.commands.cli import options, run_command, subjects
+lazy from portkey_migrate.systems.kube.quantities import value_of
 
 
 def _bytes(_context: click.Context, _option: click.Parameter, text: str) -> int:
-    from portkey_migrate.systems.kube.quantities import value_of
-
     if not re.fullmatch(r"0|[0-9]{1,6}(\.[0-9]{1,3})?(Ki|[MGT]i?)", text):
         raise click.BadParameter(f"{text!r} is not a size such as 500Mi or 20Gi")
     return int(value_of(text))

@@ -7,6 +7,7 @@ import click
 from portkey_migrate.commands.cli import completion, options, printing
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.text import count
+lazy from portkey_migrate.data.copy.unpatch import unpatch
 
 _PATH = click.Path(path_type=Path, readable=False)
 
@@ -27,8 +28,6 @@ def command(file: Path, blocks: Path, to: Path, output: str) -> None:
     The blocks are in the PVC pm-kept-PVC_NAME, or in an archive. Example:
       migrate unpatch app.db --blocks MOVE-blocks/app.db --to earlier.db
     """  # noqa: D301 - click needs the character \b to keep the lines of the example
-    from portkey_migrate.data.copy.unpatch import unpatch
-
     earlier = unpatch(file, blocks, to)
     lines = (
         f"Wrote {to}: {count(earlier.size, 'byte')}, with {count(len(earlier.positions), 'kept block')}.",

@@ -12,6 +12,7 @@ from portkey_migrate.core.events import Event
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.trials import TASK_PREFIX, tried_app
 from portkey_migrate.core.text import count, duration
+lazy from portkey_migrate.moves.kinds import lifecycle
 
 _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 #: A wait is shown after this number of seconds. Most waits are shorter.
@@ -197,8 +198,6 @@ def escaped[E: Event](event: E) -> E:
 
 def _has_runbook(subject: str) -> bool:
     """Whether the engine writes a rollback runbook for the subject: only if it can be prepared."""
-    from portkey_migrate.moves.kinds import lifecycle
-
     return bool(lifecycle(subject.partition("/")[0], "").prepared)
 
 

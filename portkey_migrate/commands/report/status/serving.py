@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime, tzinfo
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.core.model.tasks import NOWHERE
@@ -11,9 +11,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.stored_texts import is_inferred
 from portkey_migrate.journal.way_back import K3s, Way, WayBack, way_back
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.guard_file import GuardRecord
+lazy from portkey_migrate.journal.guard_file import GuardRecord
 
 # ---- since when a rollback would lose data ----
 

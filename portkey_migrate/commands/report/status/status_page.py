@@ -19,6 +19,7 @@ from portkey_migrate.journal import outages
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord, since_last_rollback
 from portkey_migrate.journal.stored_texts import is_declined_downtime
 from portkey_migrate.journal.trials import RecordedTrial
+lazy from portkey_migrate.commands.report import failures
 
 _GATES = {"operator": "ready for the next step", "soak": "soaking"}
 #: Effects that a check of an app's data confirms. They are the evidence of the first line.
@@ -322,8 +323,6 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
     if parked:
         return f"The {_direction(moving)} of {one.subject} has stopped and needs you. It is unknown whether users can reach the app."
     if known.has_failed and known.past is not None:
-        from portkey_migrate.commands.report import failures
-
         down = failures.ended_downtime(known.moves(), known.last, one.budget, outages.connection_wait(known.last, known.past.rows))
         return f"{failures.rolled_back(one.subject, known.past.rows, known.last, now, tz)}{down}"
     return ""

@@ -5,7 +5,7 @@ It contains what the journal has recorded and what the plan says. What neither k
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.plan import plan_items
@@ -22,11 +22,9 @@ from portkey_migrate.core.text import MINUTE, count
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.way_back import K3s
 from portkey_migrate.moves.kinds import lifecycle
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Plan
-    from portkey_migrate.journal.guard_file import GuardRecord
-    from portkey_migrate.journal.read import Snapshot
+lazy from portkey_migrate.core.model import Plan
+lazy from portkey_migrate.journal.guard_file import GuardRecord
+lazy from portkey_migrate.journal.read import Snapshot
 
 #: The clusters in the order of the map.
 CLUSTERS = ("K3s", "Talos", "nobody", "unknown")

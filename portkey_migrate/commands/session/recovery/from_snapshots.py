@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from portkey_migrate.apps.after_start.check import needs_you
 from portkey_migrate.core.cluster.context import Context, begun_apps
@@ -40,10 +40,8 @@ from portkey_migrate.moves.recorded.copies_back import copy_back, has_attempt
 from portkey_migrate.moves.subjects.waiting import check_until
 from portkey_migrate.moves.triggers.restore import Restored, RestoreVms, ReturnMachine, Rewind, new_rows
 from portkey_migrate.systems.proxmox import proxmox_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.subjects.subjects import Subjects
+lazy from portkey_migrate.journal.writer import Journal
+lazy from portkey_migrate.moves.subjects.subjects import Subjects
 
 # ---- the set of snapshots ----
 

@@ -1,12 +1,8 @@
 """Keeps commands away from the subjects whose state a restored journal does not know."""
 
-from typing import TYPE_CHECKING
-
 from portkey_migrate.core.errors import NotRestored
 from portkey_migrate.core.text import listed
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.writer import Journal
+lazy from portkey_migrate.journal.writer import Journal
 
 _SHOWN = 5
 

@@ -3,10 +3,10 @@
 The sum is kept under the hash of the plan, so an edited plan has none. It is not in `state/`, which `lint` and `plan` do not create.
 """
 
-import hashlib
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
+lazy import hashlib  # OpenSSL takes 4 MiB, and `status` needs it only without a journal
 
 from portkey_migrate.core import soaks
 from portkey_migrate.core.errors import MigrateError

@@ -8,13 +8,14 @@ import os
 import sqlite3
 import stat
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
 lazy import psutil
 
+from portkey_migrate.core.closed_folders import refuse_closed
 from portkey_migrate.core.errors import (
     JournalUnusable,
     JournalUnwritable,
@@ -42,19 +43,11 @@ NETWORK: Final = frozenset((
 
 
 def path_of(state: Path) -> Path:
-    """The path of the journal. Raises `UnsafeFile` if `state` or its folder of rollback runbooks is behind a symbolic link.
-
-    Refuses a `state` that this user may not enter, because `Path.exists` would say that there is no journal.
-    """
+    """The path of the journal. Raises `UnsafeFile` if `state` or its folder of rollback runbooks is behind a symbolic link."""
     for folder in (state, state / "undo"):
         state_files.refuse_linked_folder(folder)
-    path = state / NAME
-    try:
-        with suppress(FileNotFoundError, NotADirectoryError):
-            path.lstat()
-    except OSError as fault:
-        raise read_error(path, fault) from None
-    return path
+    refuse_closed(state, JournalUnwritable)
+    return state / NAME
 
 
 def uri(path: Path, options: str) -> str:

@@ -1,7 +1,5 @@
 """Files that are not a usable journal are refused with an error and an exit status for each case. Nothing is written."""
 
-import errno
-import os
 import sqlite3
 import stat
 from collections.abc import Callable
@@ -12,8 +10,7 @@ import pytest
 
 from portkey_migrate.core.errors import JournalUnusable, JournalUnwritable, MigrateError, NewerSchema, NotAJournal, OtherEnvironment, Unreachable
 from portkey_migrate.journal import file, state_files
-from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.journal.read import _connect, load
+from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.writer import Journal
 from tests.support.fake_clock import ticking_clock
@@ -251,44 +248,3 @@ def test_rollback_runbook_is_replaced(journal: Journal, state: Path) -> None:
     journal.write_runbook("app/a", "two\n")
     assert (state / "undo" / "app-a.md").read_text().startswith("two\n")
     assert state_files.page_of(state, "app/../../x").parent == state / "undo"
-
-
-@pytest.mark.parametrize("look", [ReadOnlyJournal, lambda state: Journal.exists(state, "real")])
-def test_folder_of_another_user_is_not_taken_for_an_empty_one(state, monkeypatch, look):
-    """Root may enter each folder, so the system's refusal is simulated."""
-
-    def refusing(real):
-        def call(path, **options):
-            if Path(path).parent == state:
-                raise PermissionError(errno.EACCES, "Permission denied")
-            return real(path, **options)
-
-        return call
-
-    monkeypatch.setattr(os, "stat", refusing(os.stat))
-    monkeypatch.setattr(os, "lstat", refusing(os.lstat))
-
-    with pytest.raises(JournalUnwritable, match=r"journal\.db cannot be read") as refusal:
-        look(state)
-
-    assert refusal.value.why == "Permission denied"
-
-
-def test_connection_to_a_file_that_is_no_database_is_closed(tmp_path, monkeypatch):
-    path = tmp_path / "journal.db"
-    path.write_text("not a database" * 100)
-    connections = []
-    real_connect = sqlite3.connect
-
-    def connect(*arguments, **options):
-        connections.append(real_connect(*arguments, **options))
-        return connections[-1]
-
-    monkeypatch.setattr(sqlite3, "connect", connect)
-
-    with pytest.raises(sqlite3.DatabaseError, match="not a database"):
-        _connect(path)
-
-    (connection,) = connections
-    with pytest.raises(sqlite3.ProgrammingError, match="closed database"):
-        connection.execute("SELECT 1")

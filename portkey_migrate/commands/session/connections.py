@@ -11,6 +11,7 @@ from portkey_migrate.apps.gitops.repository import Checkout
 from portkey_migrate.apps.pods.helper_pods import HelperPods
 from portkey_migrate.commands.session import end_of_k3s
 from portkey_migrate.commands.session.prompts import Options, Prompter
+from portkey_migrate.core.closed_folders import has_file
 from portkey_migrate.core.cluster.context import Context, context_without_journal
 from portkey_migrate.core.errors import NoKubeconfig, NoTarget, Unreachable, WrongCluster
 from portkey_migrate.core.hints import Hint
@@ -228,9 +229,9 @@ class Connections:
 
     def _created_context(self) -> KubeContext:
         kubeconfig = self.settings.credentials(self.plan.name) / KUBECONFIG
-        if "target" not in self.pins() and not kubeconfig.is_file():
-            self._refuse_target()
-        if not kubeconfig.is_file():
+        if not has_file(kubeconfig.parent, KUBECONFIG):
+            if "target" not in self.pins():
+                self._refuse_target()
             why = f"{self.settings.path} names none, and {kubeconfig} does not exist"
             raise NoKubeconfig("no context is set for Talos", why=why, hint="migrate preflight --target-context NAME")
         return created_context(kubeconfig)

@@ -12,6 +12,7 @@ from typing import IO, Any, cast
 
 from portkey_migrate.apps.pods.helper_pods import HelperPods, failure_of_pod, part
 from portkey_migrate.apps.workloads.members import Workload
+from portkey_migrate.core.closed_folders import has_file
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.programs import Program, running_programs
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, is_primary_pod
@@ -67,7 +68,7 @@ class Databases(System):
     def read(self, ref: Ref) -> Observation:
         """A complete dump, or the empty file that says that it was restored. A dump that was interrupted has another name."""
         file = self._path() / ref.name
-        return Observation({"complete": True, "bytes": file.stat().st_size}, "1") if file.is_file() else Observation(None)
+        return Observation({"complete": True, "bytes": file.stat().st_size}, "1") if has_file(file.parent, file.name) else Observation(None)
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         if observed.object is not None:

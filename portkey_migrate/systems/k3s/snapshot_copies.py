@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from portkey_migrate.core.closed_folders import refuse_closed
 from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.systems.local.credential_files import require_private, write_private
@@ -37,6 +38,7 @@ class SnapshotCopies:
     def __iter__(self) -> Iterator[Copy]:
         """The copies, the oldest first."""
         folder = self._path()
+        refuse_closed(folder)
         require_private(folder)
         found = []
         for sums in folder.glob("*.sha256") if folder.is_dir() else ():

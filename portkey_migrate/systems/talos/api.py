@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
 
+from portkey_migrate.core.closed_folders import has_file
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
@@ -66,7 +67,7 @@ class Talos(Talosctl, System):
         if ref.kind in _FILES:
             uid = self._files.digest(_FILES[ref.kind])
         elif ref.kind == "EtcdSnapshot":
-            uid = ref.name if (self._snapshots / ref.name).is_file() else ""
+            uid = ref.name if has_file(self._snapshots, ref.name) else ""
         elif ref.kind in _DOCUMENTS:
             named = [(document.get("kind"), document.get("name")) for document in self.running_configuration(ref.namespace)]
             uid = ref.namespace if (_DOCUMENTS[ref.kind], ref.name) in named else ""

@@ -5,6 +5,7 @@ import os
 from pathlib import Path
 from typing import TypedDict
 
+from portkey_migrate.core.closed_folders import has_file
 from portkey_migrate.core.syncing import sync_folder
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.local.credential_files import require_private, write_private
@@ -31,7 +32,7 @@ class PrivateFolder:
     def digest(self, name: str) -> str:
         """SHA-256 of a file, by which it is recognized; "" if it does not exist. Refuses a file that other users can read."""
         file = self.file(name)
-        if not file.is_file():
+        if not has_file(self.path, name):
             return ""
         require_private(file)
         return hashlib.sha256(file.read_bytes()).hexdigest()

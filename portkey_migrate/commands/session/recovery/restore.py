@@ -21,6 +21,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.plan_folder import ignore_credentials_in_git
 from portkey_migrate.commands.session.recovery.backup import AskPassphrase, open_file, passphrase_of
 from portkey_migrate.commands.session.recovery.journal_copies import REPOSITORY
+from portkey_migrate.core.closed_folders import has_file
 from portkey_migrate.core.errors import (
     CopyRefused,
     MigrateError,
@@ -305,7 +306,7 @@ class Restore:
             raise CopyRefused(f"the journal in {self.state} is newer than the copy", hint=hint)
         folder = self._connections.settings.credentials(copy.manifest.plan)
         for name, content in copy.below(archive.CREDENTIALS).items():
-            if name != encryption.KEY_FILE and (folder / name).exists() and (folder / name).read_bytes() != content:
+            if name != encryption.KEY_FILE and has_file(folder, name) and (folder / name).read_bytes() != content:
                 what = f"{folder / name} differs from that file in the copy"
                 raise Usage(
                     what, why="Credentials are never overwritten", hint=f"mv {shell_word(folder / name)} {shell_word(f'{folder / name}.old')}"
@@ -378,7 +379,7 @@ def compare_with_clusters(session: Session, stated: Mapping[str, Side]) -> Outco
     if unknown := sorted({*stated} - {*journal.unrestored()}):
         raise Usage(f"--newest-data is not needed for {unknown[0]}: no restore of it is unfinished", hint="migrate state restore")
     session.take_over()
-    may_have_talos = "target" in journal.pins() or (session.connections.settings.credentials(session.plan.name) / KUBECONFIG).exists()
+    may_have_talos = "target" in journal.pins() or has_file(session.connections.settings.credentials(session.plan.name), KUBECONFIG)
     lists: dict[tuple[str, str], Any] = {}
     sides, errors, left = dict[str, "Side | None"](), list[NotRestored](), list[str]()
     for id_ in () if finish_has_begun(journal) else journal.unrestored():

@@ -10,6 +10,7 @@ from contextlib import ExitStack
 import pytest
 import yaml
 
+from portkey_migrate.commands.session.plan_files import load_plan
 from tests.e2e.case import CASES
 from tests.e2e.home import Home
 from tests.e2e.shared_home import in_home
@@ -45,7 +46,13 @@ def save(case, error):
 
 
 def leave_behind(case, error):
-    case.edit("migration.yaml", yaml.safe_load("\n".join(error["fix"][error["fix"].index("leave-behind:") :])))
+    """Adds the entries of a refusal to the plan, which can have those of an earlier test."""
+    present = load_plan(case.folder).pod_files_left_behind
+    start = ["# below `pod-files:` of `leave-behind:`"] if present else ["leave-behind:", "  pod-files:"]
+    lines = error["fix"][error["fix"].index(start[0]) :]
+    assert lines[: len(start)] == start
+    entries = yaml.safe_load("\n".join(lines[len(start) :]))
+    case.edit("migration.yaml", {"leave-behind": {"pod-files": [*present, *entries]}})
 
 
 def records(cluster):

@@ -5,6 +5,7 @@ The tests check names, which do not depend on the load of the machine. `benchmar
 
 import ast
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -109,6 +110,13 @@ def test_completion_of_a_name_does_not_validate_the_plan(working_folder: Path) -
     assert beyond(modules, FOR_STATUS) == set()
 
 
+def evaluated_names(annotation):
+    """Of an annotation in quotes, a dataclass looks up the first name."""
+    if isinstance(annotation, ast.Constant):
+        return re.findall(r"^\w+", annotation.value)
+    return [part.id for part in ast.walk(annotation) if isinstance(part, ast.Name)]
+
+
 def lazy_names_in_fields(source):
     tree = ast.parse(source)
     lazy, in_fields = set(), set()
@@ -117,7 +125,7 @@ def lazy_names_in_fields(source):
             lazy.update(alias.asname or alias.name for alias in node.names)
         elif isinstance(node, ast.ClassDef):
             for field in (line for line in node.body if isinstance(line, ast.AnnAssign)):
-                in_fields.update(part.id for part in ast.walk(field.annotation) if isinstance(part, ast.Name))
+                in_fields.update(evaluated_names(field.annotation))
     return lazy & in_fields
 
 
@@ -126,5 +134,5 @@ def test_no_field_of_a_class_resolves_a_lazy_import(repo):
     sources = {file: file.read_text() for file in (repo / "portkey_migrate").rglob("*.py")}
     found = {file: lazy_names_in_fields(source) for file, source in sources.items() if "\nlazy " in source}
 
-    assert lazy_names_in_fields("lazy from a import B, C\nclass D:\n    b: list[B]\n    c: 'C'") == {"B"}
+    assert lazy_names_in_fields("lazy from a import B, C, D\nclass E:\n    b: list[B]\n    c: 'C'\n    d: 'list[D]'") == {"B", "C"}
     assert {file: names for file, names in found.items() if names} == {}

@@ -5,15 +5,17 @@ import os
 from collections.abc import Sequence
 from datetime import datetime
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.commands.report.drawing.pages import Command, Line
 from portkey_migrate.core.text import as_in_a_plan
 lazy from portkey_migrate.commands.rehearsal.lab_session import is_for_single_apps
 lazy from portkey_migrate.commands.rehearsal.lab_sockets import exports_for, recorded_socket
-lazy from portkey_migrate.commands.session.session import Connections, Session
 lazy from portkey_migrate.core.errors import MigrateError
 lazy from portkey_migrate.moves.control.transitions import Outcome
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.session import Connections, Session
 
 
 def unused_labs(home: Path) -> list[Line | Command]:
@@ -30,7 +32,7 @@ class LabHints(NamedTuple):
     """For an open session. It changes nothing for real clusters, or in a rehearsal."""
 
     state_folder: Path
-    connections: "Connections"  # noqa: UP037 - without quotes, the class would import it
+    connections: Connections
 
     def add_to_error(self, error: MigrateError) -> None:
         """For a refusal that only time ends."""

@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from portkey_migrate.commands.report.status.serving import CLUSTERS
 from portkey_migrate.commands.session import other_migrations, plan_files
@@ -53,11 +53,16 @@ from portkey_migrate.moves.triggers.refresh import Refresh, find_outdated
 from portkey_migrate.moves.triggers.without_steps import Adopt, Forget
 from portkey_migrate.systems.local import log
 lazy from portkey_migrate.commands.report.finish import Ending
+lazy from portkey_migrate.commands.session import leases
 lazy from portkey_migrate.commands.session.finish import Finisher
-lazy from portkey_migrate.commands.session.leases import Leases
-lazy from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
+lazy from portkey_migrate.commands.session.recovery import journal_copies
+lazy from portkey_migrate.journal import writer
 lazy from portkey_migrate.journal.queries import ReadOnlyJournal
-lazy from portkey_migrate.journal.writer import Journal
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.leases import Leases
+    from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
+    from portkey_migrate.journal.writer import Journal
 
 
 @contextmanager
@@ -100,12 +105,12 @@ class Session:
     """One command that changes something."""
 
     plan: Plan
-    journal: "Journal"  # noqa: UP037 - without quotes, the class would import it
+    journal: Journal
     connections: Connections
     transitions: Transitions
     clusters: Clusters
-    leases: "Leases"  # noqa: UP037 - without quotes, the class would import it
-    copies: "JournalCopies"  # noqa: UP037 - without quotes, the class would import it
+    leases: Leases
+    copies: JournalCopies
     write_ahead: WriteAhead
     command: CommandState
 
@@ -300,9 +305,9 @@ def _with_next(outcome: Outcome) -> Outcome:
 
 def _connections_for(plan: Plan, state: Path, options: Options, *, finishes: bool) -> Connections:
     """Raises what can be refused before anything is written."""
-    Journal.refuse_locked(state)  # first, because the lab would not answer while another command hangs
+    writer.Journal.refuse_locked(state)  # first, because the lab would not answer while another command hangs
     connections = environment(options, plan)
-    journal_exists = Journal.exists(state, connections.name)  # refuses a foreign journal before any call to a cluster
+    journal_exists = writer.Journal.exists(state, connections.name)  # refuses a foreign journal before any call to a cluster
     try:
         connections.contexts()
     except NoKubeconfig:
@@ -331,7 +336,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
     log = partial(log_progress, state, say, connections.ports.clock)
     with (
         ExitStack() as after_the_lock,
-        Journal.open(
+        writer.Journal.open(
             state, world=connections.name, clock=connections.ports.clock, ids=connections.ports.ids, committed=connections.ports.committed
         ) as journal,
         log() as to_log,
@@ -353,9 +358,9 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
 
         ports = _notifying_of_questions(connections.ports, notices, command)
         connections = connections.with_journal(journal, options, ports=ports, hmac_key=hmac_key, finishes=finishes, make_commands=plan_commands)
-        leases = Leases(plan.name, journal, ports, write, lambda: command.words, rolls_back)
-        held.enter_context(leases.kept())
-        copies = JournalCopies(journal, connections, write, leases.check)
+        own_leases = leases.Leases(plan.name, journal, ports, write, lambda: command.words, rolls_back)
+        held.enter_context(own_leases.kept())
+        copies = journal_copies.JournalCopies(journal, connections, write, own_leases.check)
         clusters = Clusters(
             plan,
             journal,
@@ -364,9 +369,9 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
             write,
             command=lambda: command.words,
             has_confirm_option=bool(options.confirm),
-            on_use=(leases.hold, copies.use),
+            on_use=(own_leases.hold, copies.use),
         )
-        subjects = Subjects(plan, journal, clusters, ports, look_ahead=LookAhead, before_change=leases.check)
+        subjects = Subjects(plan, journal, clusters, ports, look_ahead=LookAhead, before_change=own_leases.check)
         write_ahead = WriteAhead(subjects, copies)
         report = events.to_each(write, partial(notices.on_event, subjects=subjects), write_ahead.on_event)
         transitions = Transitions(subjects, report, connections.name != "real", _waiver_of(options), lambda: command.is_stopping, write_ahead)
@@ -374,7 +379,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
         if journal.older_copy is not None:
             write({"event": "upgraded", "format": formats.CURRENT, "copy": str(journal.older_copy)})
         try:
-            yield Session(plan, journal, connections, transitions, clusters, leases, copies, write_ahead, command)
+            yield Session(plan, journal, connections, transitions, clusters, own_leases, copies, write_ahead, command)
         except MigrateError as error:
             notices.on_error(error)
             clusters.mention_pinning(error)
@@ -415,7 +420,7 @@ def rollback_outlook(folder: Path, state: Path, options: Options, subject: str, 
     """What `Session.rollback` would meet. An error is part of the result, because the runbook matters most when nothing else works."""
     failed, waiver = Outlook(), _waiver_of(options)
     with failed.keeping_refusal(subject, waiver):
-        Journal.refuse_locked(state)
+        writer.Journal.refuse_locked(state)
         with view(folder, state, options, draft=plan_files.load_for_rollback(folder, state)[0]) as viewer:
             _refuse_any_rollback(viewer.subjects.journal, subject)
             return look_ahead(viewer.subjects, subject, to, waiver)

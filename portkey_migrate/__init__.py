@@ -5,6 +5,6 @@ All modules are internal. The interface is the command `migrate`.
 
 from portkey_migrate.core.commit import installed_commit
 
-RELEASE = "0.4.0"
+RELEASE = "0.5.0"
 #: Every commit of the main branch is a release, so the number alone does not tell them apart.
 __version__ = f"{RELEASE}+{installed_commit()[:8] or 'unknown'}"

@@ -120,8 +120,8 @@ def test_app_with_the_http_challenge_moves_and_no_certificate_is_ordered(pebble,
 def export_k3s(case):
     """Runs that task of a plan for one evening, and returns the export."""
     case.migrate(f"init --source-context {case.source.machine.name} --strategy all-at-once")
+    answer(case.folder)  # first, because an edit writes the open decisions in another form
     case.edit("migration.yaml", {"all-at-once": {"exports": "~/exports"}})
-    answer(case.folder)
     case.do("advance task export-k3s")
     [password] = case.home.rglob("restic-password")
     repository = ["--repo", case.home / "exports", "--password-file", password, "--no-cache"]

@@ -90,6 +90,7 @@ def test_status_imports_only_click_and_rich(working_folder: Path, with_journal: 
     modules = imported_modules(["status"], working_folder)
     if with_journal:
         modules |= imported_modules(["status", "app", "app-00001"], working_folder)
+        assert "_hashlib" not in modules, "OpenSSL takes 4 MiB"
     assert third_party_libraries(modules) <= {"click", "rich"}
     assert beyond(modules, FOR_STATUS) == set()
 

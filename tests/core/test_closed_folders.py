@@ -1,16 +1,21 @@
 """A directory that the operator may not enter is refused, and is never taken for an empty one."""
 
+import errno
 import os
 from contextlib import contextmanager
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.core.closed_folders import has_file
 from portkey_migrate.core.errors import JournalUnwritable, Usage
+from portkey_migrate.core.model import Ref
+from portkey_migrate.data.databases.servers import Databases
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
+from portkey_migrate.systems.talos.api import Talos
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 
 NOBODY = 65534
@@ -42,6 +47,16 @@ def closed(folder, owner=OPERATOR):
         folder.chmod(0o700)
 
 
+def read_dump(folder):
+    return Databases(None, None, folder, None).read(Ref("databases", "Dump", "shop", "shop.sql"))
+
+
+def read_snapshot_of_talos(folder):
+    plan = SimpleNamespace(target=SimpleNamespace(facts={}))
+    talos = Talos(None, None, plan, talosctl=(), credentials=Path("credentials"), backup=None, snapshots=folder)
+    return talos.read(Ref("talos", "EtcdSnapshot", "", "etcd.db"))
+
+
 @pytest.mark.parametrize(
     ("look", "error"),
     [
@@ -49,6 +64,8 @@ def closed(folder, owner=OPERATOR):
         pytest.param(lambda state: Journal.exists(state, "real"), JournalUnwritable, id="journal"),
         pytest.param(lambda folder: PrivateFolder(folder).digest("secrets.yaml"), Usage, id="credentials"),
         pytest.param(lambda folder: list(SnapshotCopies(folder)), Usage, id="snapshots"),
+        pytest.param(read_snapshot_of_talos, Usage, id="snapshots-of-talos"),
+        pytest.param(read_dump, Usage, id="dumps"),
     ],
 )
 def test_closed_directory_is_not_taken_for_an_empty_one(folder, look, error):
@@ -73,6 +90,23 @@ def test_directory_above_is_named_but_not_taken_over(folder):
         has_file(folder / "state", "journal.db")
 
     assert refusal.value.hint == "ls -ld private"
+
+
+@pytest.mark.xfail(raises=pytest.fail.Exception, reason="`refuse_closed` ignores each error except a missing permission")
+def test_failing_disk_is_not_taken_for_a_missing_journal(folder, monkeypatch):
+    def failing(real):
+        def call(path, **options):
+            if Path(path).is_relative_to(folder):
+                raise OSError(errno.EIO, "Input/output error")
+            return real(path, **options)
+
+        return call
+
+    monkeypatch.setattr(os, "stat", failing(os.stat))
+    monkeypatch.setattr(os, "lstat", failing(os.lstat))
+
+    with pytest.raises(JournalUnwritable):
+        ReadOnlyJournal(folder)
 
 
 def test_missing_file_and_missing_directory_are_no_error(folder):

@@ -19,7 +19,7 @@ def has_file(folder: Path, name: str) -> bool:
 
 
 def refuse_closed(folder: Path, error: type[MigrateError] = Usage) -> None:
-    """Raises `error` if this user may not enter the directory, or one above it. A missing directory is no error."""
+    """Raises `error` if this user may not enter the directory or one above it, or if its disk fails. A missing directory is no error."""
     try:
         os.stat(f"{folder}/.")  # noqa: PTH116 - pathlib would drop the dot, which makes the system enter the directory
     except PermissionError:
@@ -28,8 +28,10 @@ def refuse_closed(folder: Path, error: type[MigrateError] = Usage) -> None:
         why = f"{closed} belongs to user {status.st_uid} and has the mode {stat.S_IMODE(status.st_mode):04o}"
         hint = _how_to_open(folder, status.st_uid) if closed == folder else shell_line(["ls", "-ld", closed])
         raise error(f"{folder} cannot be read by user {os.geteuid()}", why=why, hint=hint) from None
-    except OSError:
+    except FileNotFoundError, NotADirectoryError:
         return
+    except OSError as failure:
+        raise error(f"{folder} cannot be read", why=failure.strerror or "", hint=shell_line(["ls", "-ld", folder])) from None
 
 
 def _how_to_open(folder: Path, owner: int) -> Hint:

@@ -92,7 +92,6 @@ def test_directory_above_is_named_but_not_taken_over(folder):
     assert refusal.value.hint == "ls -ld private"
 
 
-@pytest.mark.xfail(raises=pytest.fail.Exception, reason="`refuse_closed` ignores each error except a missing permission")
 def test_failing_disk_is_not_taken_for_a_missing_journal(folder, monkeypatch):
     def failing(real):
         def call(path, **options):
@@ -105,8 +104,10 @@ def test_failing_disk_is_not_taken_for_a_missing_journal(folder, monkeypatch):
     monkeypatch.setattr(os, "stat", failing(os.stat))
     monkeypatch.setattr(os, "lstat", failing(os.lstat))
 
-    with pytest.raises(JournalUnwritable):
+    with pytest.raises(JournalUnwritable, match="private cannot be read") as refusal:
         ReadOnlyJournal(folder)
+
+    assert refusal.value.why == "Input/output error"
 
 
 def test_missing_file_and_missing_directory_are_no_error(folder):

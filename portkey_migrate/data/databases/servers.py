@@ -68,7 +68,9 @@ class Databases(System):
     def read(self, ref: Ref) -> Observation:
         """A complete dump, or the empty file that says that it was restored. A dump that was interrupted has another name."""
         file = self._path() / ref.name
-        return Observation({"complete": True, "bytes": file.stat().st_size}, "1") if has_file(file.parent, file.name) else Observation(None)
+        if not has_file(file.parent, file.name):
+            return Observation(None)
+        return Observation({"complete": True, "bytes": file.stat().st_size}, "1")
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         if observed.object is not None:

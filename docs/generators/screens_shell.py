@@ -22,7 +22,9 @@ _QUESTION_END = re.compile(r'(\[y/N\]|"(?P<name>[\w-]+)"\s+to\s+confirm:|(?P<sec
 _LONGEST_SILENCE = 900  # seconds; after that, the command probably waits at a question that is not known here
 #: The length of a path decides where a line is folded, so TMPDIR is not used, and the home folder has this length before its random part.
 _TEMPORARY, _HOME_LENGTH = "/tmp", 16  # noqa: S108 (only `tempfile` creates folders there)
-_LAB_FOLDER = re.compile(rf"{_TEMPORARY}/pm-lab-\w+(/operator)?")
+#: The random part of a directory's name can have an underscore, which a report in Markdown escapes.
+_UNDERSCORE = r"\\?_"
+_LAB_FOLDER = re.compile(rf"{_TEMPORARY}/pm-lab-([a-z0-9]|{_UNDERSCORE})+(/operator)?")
 _LAB_PORT = re.compile(r"(?<=127\.0\.0\.1:)\d+")
 
 
@@ -76,7 +78,14 @@ class Shell:
         return [self._without_random_parts(text) for text in lines]
 
     def _without_random_parts(self, text: str) -> str:
-        return _LAB_PORT.sub("…", _LAB_FOLDER.sub("…", text.replace(str(self.home), "~").replace(str(manual.directory()), "…/docs")))
+        text = re.sub(_pattern_of(self.home), "~", text)
+        text = re.sub(_pattern_of(manual.directory()), "…/docs", text)
+        text = _LAB_FOLDER.sub("…", text)
+        return _LAB_PORT.sub("…", text)
+
+
+def _pattern_of(path: Path) -> str:
+    return re.escape(str(path)).replace("_", _UNDERSCORE)
 
 
 @contextmanager

@@ -6,7 +6,8 @@ import re
 import pytest
 
 from docs.generators import screens
-from docs.generators.screens_shell import ScreenError, new_shell
+from docs.generators.screens_shell import ScreenError, Shell, new_shell
+from portkey_migrate.core.text import markdown
 
 pytestmark = [pytest.mark.world("subprocess", "fork"), pytest.mark.timeout(3600)]  # a whole migration on a busy computer
 OWN_PATH = re.compile(rf"(?<!\w)(/tmp|{re.escape(str(screens.REPOSITORY))})/")
@@ -59,6 +60,16 @@ def assert_right_advice(screen):
 def test_failed_command_ends_the_run_with_its_output():
     with new_shell() as shell, pytest.raises(ScreenError, match=r"(?s)ended with 2 instead of 0.*no plan was found"):
         shell.type("migrate lint")
+
+
+@pytest.mark.parametrize("random_part", ["_0tondib", "0tondib_", "0to__dib", "0to_ndib"])
+def test_random_directories_are_hidden_also_in_a_report(tmp_path, random_part):
+    home = tmp_path / f"pm-{random_part}"
+    home.mkdir()
+    paths = f"{home}/plan /tmp/pm-lab-{random_part}/operator/snapshots"
+    (home / "report.md").write_text(f"{paths}\n{markdown(paths)}\n")
+
+    assert Shell(home).type("cat report.md")[1:] == ["~/plan …/snapshots"] * 2
 
 
 def test_screen_in_a_list_item_keeps_its_indentation(tmp_path):

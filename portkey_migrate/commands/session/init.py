@@ -174,7 +174,7 @@ def read_home(request: Request, connections: Connections, state: Path, other_mig
             why=f"its version is {version or 'unknown'}. Specify the K3s context: migrate init --source-context NAME",
             hint="kubectl config get-contexts",
         )
-    _notice_other_migration(connections, state, other_migration)
+    _notice_other_migration(home, connections, state, other_migration)
     if repo := _checkout(request.repo, connections):
         home = replace(home, charts=_charts(repo), values_in_git=cache(partial(values_in_file, repo)), files_in_git=cache(partial(_texts, repo)))
     return home
@@ -209,11 +209,13 @@ def _connect(name: str, folder: Path, options: Options) -> Connections:
     return connections
 
 
-def _notice_other_migration(connections: Connections, state: Path, on_found: Callable[[Locked], None]) -> None:
+def _notice_other_migration(home: Home, connections: Connections, state: Path, on_found: Callable[[Locked], None]) -> None:
     """Apps that have moved are stopped on K3s, so a plan that is written now does not describe them."""
     kubes = [connections.kube(side) for side in connections.contexts()]
+    searched = home.target if kubes[-1].side == "target" else home.source
+    lists = searched.list if searched is not None else None  # None: Talos is not in the settings, because `migrate` has created it
     with suppress(JournalUnusable):  # the commands that use the journal report that
-        if error := other_migration_in(kubes, ReadOnlyJournal(state), connections.ports.clock):
+        if error := other_migration_in(kubes, ReadOnlyJournal(state), connections.ports.clock, lists):
             on_found(error)
 
 

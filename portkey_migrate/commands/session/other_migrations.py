@@ -41,14 +41,14 @@ def refuse_other_journal(kube: Kube, lease: Lease, journal: Any) -> None:
         raise OlderJournal(what, why=f"{described(lease, cluster)}. {_WAY_ON}", hint=RESTORE)
 
 
-def refuse_earlier_release(kubes: Sequence[Kube], journal: Any, listed: Listed | None = None) -> None:
+def refuse_earlier_release(kubes: Sequence[Kube], journal: Any, listed: Listed | None = None, *, is_brief: bool = False) -> None:
     """For clusters without a Lease. A migration that has changed something is not refused: it must be able to end, whatever another has left."""
     if journal.position().attempts:
         return
     # Each move begins on Talos if that exists, and K3s keeps its fences after a migration. So only the last cluster is searched.
-    is_brief = listed is not None and len(kubes) > 1  # a read-only command asks only for the kinds that it lists anyway
+    kinds = _TEMPORARY_KINDS[:2] if is_brief else _TEMPORARY_KINDS
     for kube in kubes[-1:]:
-        if found := next(_objects_of_others(kube, _TEMPORARY_KINDS[:2] if is_brief else _TEMPORARY_KINDS, journal.lineage, listed), ""):
+        if found := next(_objects_of_others(kube, kinds, journal.lineage, listed), ""):
             raise OtherJournal(_NOT_HERE, why=f"{CLUSTERS[kube.side]} has the {found}, which a move has created. {_WAY_ON}", hint=RESTORE)
 
 
@@ -68,14 +68,17 @@ def described(lease: Lease, cluster: str) -> str:
     return f"The Lease on {cluster} says that {lease.operator} ran {command}{until}"
 
 
-def other_migration_in(kubes: Sequence[Kube], journal: Any, clock: Clock, listed: Listed | None = None) -> Locked | None:
-    """The error for a migration that `journal` does not describe, or None. It changes nothing, and leaves out what cannot be read."""
+def other_migration_in(kubes: Sequence[Kube], journal: Any, clock: Clock, listed: Listed | None = None, *, is_brief: bool = False) -> Locked | None:
+    """The error for a migration that `journal` does not describe, or None. It changes nothing, and leaves out what cannot be read.
+
+    `is_brief`: reads one of the two Leases, which say the same, and only the kinds that a read-only command lists anyway.
+    """
     try:
-        for kube in kubes if listed is None else kubes[:1]:  # both Leases say the same, and a read-only command saves the call
+        for kube in kubes[:1] if is_brief else kubes:
             with suppress(SendError):
                 if (lease := LeaseApi(kube, clock).read()) is not None:
                     refuse_other_journal(kube, lease, journal)
-        refuse_earlier_release(kubes, journal, listed)
+        refuse_earlier_release(kubes, journal, listed, is_brief=is_brief)
     except Locked as error:
         # The journal of a finished migration still describes its apps when the next migration has begun.
         if isinstance(error, OlderJournal) or not journal.position().attempts:
@@ -94,7 +97,9 @@ def watcher(journal: Any, clock: Clock, on_found: Callable[[Locked], None], list
 
     def look(connected: Connected) -> None:
         nonlocal has_looked
-        if not has_looked and (error := other_migration_in([*kubes_of(connected).values()], journal, clock, listed)):
+        kubes = [*kubes_of(connected).values()]
+        is_brief = listed is not None and len(kubes) > 1
+        if not has_looked and (error := other_migration_in(kubes, journal, clock, listed, is_brief=is_brief)):
             on_found(error)
         has_looked = True
 

@@ -25,7 +25,7 @@ from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapshots, refuse_during_restore
 from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
 from portkey_migrate.commands.session.try_app import Trial, with_proposal
-from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
+from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer, listed_once
 from portkey_migrate.core import events
 from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NeedsOperator, NoKubeconfig, Refused, Unreachable, Usage
@@ -411,7 +411,7 @@ def view(
     connections = connections.with_journal(journal, options, hmac_key=hmac_key, finishes=finishes)
     reads = SharedReads(all_namespaces=False)
     unchecked = Subjects(plan, journal, connections.connect, connections.ports, reads, look_ahead=LookAhead)
-    watch = other_migrations.watcher(journal, unchecked.ports.clock, other_migration, lambda side, kind: unchecked.phase_context("").list(side, kind))
+    watch = other_migrations.watcher(journal, unchecked.ports.clock, other_migration, partial(listed_once, unchecked))
     clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False, on_use=(watch,))
     yield Viewer(plan, replace(unchecked, connect=clusters), connections, reads)
 

@@ -1,14 +1,16 @@
 """What the commands that change no cluster can ask: the rules, the checks and the steps of a next move."""
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from portkey_migrate.commands.session.connections import Connections
-from portkey_migrate.core.cluster.shared_context import SharedReads
+from portkey_migrate.core.cluster.shared_context import SharedContext, SharedReads
 from portkey_migrate.core.errors import MigrateError, NoTarget, Refused
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import Plan
+from portkey_migrate.inspection.assignment.objects import read_cluster
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.control import preview
 from portkey_migrate.moves.control.transitions import Transitions
@@ -40,6 +42,14 @@ class PlannedJournal:
             method = self.plan.method_of(id_)
             return Subject(kind, name, lifecycle(kind, method).first, 0, method, self.plan.phase_of(id_), strategy=self.plan.strategy_of(id_))
         return known
+
+
+def listed_once(subjects: Subjects, side: str, kind: str) -> Sequence[Mapping[str, Any]]:
+    """The objects of a kind. A command that turns to all apps reads the whole of K3s, so it begins with that."""
+    context = subjects.phase_context("")
+    if side == "source" and isinstance(context, SharedContext) and context.all_namespaces:
+        read_cluster(context, side)
+    return context.list(side, kind)
 
 
 @dataclass

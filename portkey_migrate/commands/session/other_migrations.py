@@ -41,14 +41,13 @@ def refuse_other_journal(kube: Kube, lease: Lease, journal: Any) -> None:
         raise OlderJournal(what, why=f"{described(lease, cluster)}. {_WAY_ON}", hint=RESTORE)
 
 
-def refuse_earlier_release(kubes: Sequence[Kube], journal: Any, listed: Listed | None = None, *, is_brief: bool = False) -> None:
+def refuse_earlier_release(kubes: Sequence[Kube], journal: Any, listed: Listed | None = None) -> None:
     """For clusters without a Lease. A migration that has changed something is not refused: it must be able to end, whatever another has left."""
     if journal.position().attempts:
         return
     # Each move begins on Talos if that exists, and K3s keeps its fences after a migration. So only the last cluster is searched.
-    kinds = _TEMPORARY_KINDS[:2] if is_brief else _TEMPORARY_KINDS
     for kube in kubes[-1:]:
-        if found := next(_objects_of_others(kube, kinds, journal.lineage, listed), ""):
+        if found := next(_objects_of_others(kube, journal.lineage, listed), ""):
             raise OtherJournal(_NOT_HERE, why=f"{CLUSTERS[kube.side]} has the {found}, which a move has created. {_WAY_ON}", hint=RESTORE)
 
 
@@ -68,17 +67,14 @@ def described(lease: Lease, cluster: str) -> str:
     return f"The Lease on {cluster} says that {lease.operator} ran {command}{until}"
 
 
-def other_migration_in(kubes: Sequence[Kube], journal: Any, clock: Clock, listed: Listed | None = None, *, is_brief: bool = False) -> Locked | None:
-    """The error for a migration that `journal` does not describe, or None. It changes nothing, and leaves out what cannot be read.
-
-    `is_brief`: reads one of the two Leases, which say the same, and only the kinds that a read-only command lists anyway.
-    """
+def other_migration_in(kubes: Sequence[Kube], journal: Any, clock: Clock, listed: Listed | None = None) -> Locked | None:
+    """The error for a migration that `journal` does not describe, or None. It changes nothing, and leaves out what cannot be read."""
     try:
-        for kube in kubes[:1] if is_brief else kubes:
+        for kube in kubes if listed is None else kubes[:1]:  # both Leases say the same, and a read-only command saves the call
             with suppress(SendError):
                 if (lease := LeaseApi(kube, clock).read()) is not None:
                     refuse_other_journal(kube, lease, journal)
-        refuse_earlier_release(kubes, journal, listed, is_brief=is_brief)
+        refuse_earlier_release(kubes, journal, listed)
     except Locked as error:
         # The journal of a finished migration still describes its apps when the next migration has begun.
         if isinstance(error, OlderJournal) or not journal.position().attempts:
@@ -97,18 +93,16 @@ def watcher(journal: Any, clock: Clock, on_found: Callable[[Locked], None], list
 
     def look(connected: Connected) -> None:
         nonlocal has_looked
-        kubes = [*kubes_of(connected).values()]
-        is_brief = listed is not None and len(kubes) > 1
-        if not has_looked and (error := other_migration_in(kubes, journal, clock, listed, is_brief=is_brief)):
+        if not has_looked and (error := other_migration_in([*kubes_of(connected).values()], journal, clock, listed)):
             on_found(error)
         has_looked = True
 
     return look
 
 
-def _objects_of_others(kube: Kube, kinds: Sequence[str], lineage: str, listed: Listed | None) -> Iterator[str]:
+def _objects_of_others(kube: Kube, lineage: str, listed: Listed | None) -> Iterator[str]:
     """The temporary objects of other journals. The objects of an app keep their annotation after a migration, so they tell nothing."""
-    for kind in kinds:
+    for kind in _TEMPORARY_KINDS:
         with suppress(Unreachable, NotServed):
             for metadata in (found["metadata"] for found in (listed(kube.side, kind) if listed is not None else kube.list(kind)[0])):
                 key = (metadata.get("annotations") or {}).get(MADE_BY, "")

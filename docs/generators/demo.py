@@ -16,8 +16,9 @@ from docs.generators.terminal_output import final_lines, read_to_end
 from portkey_migrate.commands.cli import paths
 from portkey_migrate.commands.rehearsal import processes, run, subjects
 from portkey_migrate.commands.rehearsal.rehearse import folders
-from portkey_migrate.commands.report import failures
+from portkey_migrate.commands.report.drawing.formats import render
 from portkey_migrate.commands.report.drawing.terminal import Terminal, terminal_of
+from portkey_migrate.commands.report.failures import Failure
 from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE
 from portkey_migrate.core.errors import Blocked, MigrateError
 from portkey_migrate.core.text import shell_line
@@ -162,7 +163,7 @@ def run_main() -> int:
     try:
         return main()
     except MigrateError as error:
-        sys.stderr.write(failures.screen(error, Terminal()))
+        sys.stderr.write(render(Failure(error), "table", Terminal()))
         return error.exit
 
 

@@ -12,10 +12,10 @@ from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass
 
 from portkey_migrate.commands.rehearsal import processes
-from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.core.errors import MigrateError
 from tests.passes.record import Run
+from tests.support.error_screens import screen_of
 
 
 @dataclass(frozen=True)
@@ -59,7 +59,7 @@ def exit_status(main: Callable[[list[str]], int]) -> int:
     try:
         return main(sys.argv[1:])
     except MigrateError as error:
-        sys.stderr.write(failures.screen(error, Terminal()))
+        sys.stderr.write(screen_of(error, Terminal()))
         return error.exit
 
 

@@ -8,10 +8,9 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report.drawing import fixes, formats, words
+from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.first_screen import Detail, fitted, rest_line
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
-from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status import serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, effect
 from portkey_migrate.core.errors import FailedMove, Locked, MigrateError, NotVerified, OutsideWindow, PlanInvalid, RolledBack
@@ -100,13 +99,8 @@ def rolled_back(subject: str, rows: Sequence[Any], rollback: Any, now: datetime,
 MOST_FAULTS = 10
 
 
-def screen(error: MigrateError, terminal: Terminal, *, tz: tzinfo | None = None) -> str:
-    """The error on stderr. Each fault of a plan has its own line, so that an editor can jump to it."""
-    return formats.render(Failure(error, tz=tz), "table", terminal)
-
-
 class Failure(NamedTuple):
-    """An error as a page."""
+    """An error as a page. Each fault of a plan has its own line, so that an editor can jump to it."""
 
     error: MigrateError
     every_fault: bool = False

@@ -28,6 +28,7 @@ from portkey_migrate.journal.stored_texts import read_fixes
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.control.preview import preview
 from tests.commands.report.golden_files import check_golden
+from tests.support.error_screens import screen_of
 from tests.support.speedtest import APP, INVENTORY, Clusters, clusters, make_object
 
 __all__ = ["clusters"]
@@ -152,7 +153,7 @@ def test_error_has_a_code_a_message_a_reason_a_state_and_next_commands() -> None
         safe="Only K3s has the volume open. Was down 2m 03s (limit 5m). Up again.",
         hint=("migrate history app grocy", "migrate advance app grocy"),
     )
-    check_golden("error.txt", failures.screen(error, Terminal(80)))
+    check_golden("error.txt", screen_of(error, Terminal(80)))
     assert failures.document(error)["next"] == ["migrate history app grocy", "migrate advance app grocy"]
 
 
@@ -162,7 +163,7 @@ def test_error_about_a_lock_describes_its_holder() -> None:
         hint="migrate status",
         holder=Holder("anna", "ws-12", 4411, datetime(2026, 11, 24, 13, 58, 20, 16816, tzinfo=UTC), "app/paperless, started -> routed"),
     )
-    check_golden("locked.txt", failures.screen(error, Terminal(80)))
+    check_golden("locked.txt", screen_of(error, Terminal(80)))
     at = "2026-11-24T13:58:20.016816+00:00"
     assert failures.document(error)["holder"] == {
         "who": "anna",
@@ -183,7 +184,7 @@ def test_each_fault_of_a_plan_is_on_its_own_line() -> None:
         ],
         hint="migrate lint",
     )
-    check_golden("faults.txt", failures.screen(error, Terminal(80)))
+    check_golden("faults.txt", screen_of(error, Terminal(80)))
 
 
 def test_history_shows_failed_checks_and_steps_without_a_reply(snapshots: Any, now: datetime) -> None:

@@ -31,6 +31,7 @@ from portkey_migrate.moves import registry
 from portkey_migrate.moves.subjects import entry_checks
 from tests.commands.report.golden_files import check_golden
 from tests.commands.report.recorded_items import recorded_item
+from tests.support.error_screens import screen_of
 
 
 def failure_context(snapshot: Any, now: datetime) -> FailedMove:
@@ -57,7 +58,7 @@ def test_automatic_rollback_reports_first_where_the_app_runs(snapshots: Any, now
         hint=("migrate history app vaultwarden", "migrate advance app vaultwarden"),
         move=failure_context(snapshots["handover-came-home"](), now),
     )
-    text = failures.screen(error, Terminal(width), tz=UTC)
+    text = screen_of(error, Terminal(width), tz=UTC)
     message = "It was rolled back to K3s and answers (200 at 13:57:58). Only K3s has the volume open. It was down for 2m 31s (limit 3m)."
     assert message in " ".join(text.split())
     check_golden(f"rolled-back-automatically-{width or 'piped'}.txt", text)
@@ -72,19 +73,19 @@ def test_error_during_an_outage_names_the_silent_node_and_the_runbook(snapshots:
         hint=(Hint("migrate advance app vaultwarden", "checks again"), "migrate rollback app vaultwarden"),
         move=failure_context(snapshots["handover-silent-node"](), now),
     )
-    check_golden(f"parked-in-the-outage-{width or 'piped'}.txt", failures.screen(error, Terminal(width), tz=UTC))
+    check_golden(f"parked-in-the-outage-{width or 'piped'}.txt", screen_of(error, Terminal(width), tz=UTC))
 
 
 def test_error_during_an_outage_has_the_words_of_the_system_that_refused(snapshots, now):
     refused = NotVerified("node-ports:target/a/b: 422 Invalid: provided port is already allocated")
     error = NeedsOperator("app/vaultwarden has stopped", failed=refused, move=failure_context(snapshots["handover-silent-node"](), now))
-    assert refused.what in failures.screen(error, Terminal(0), tz=UTC)
+    assert refused.what in screen_of(error, Terminal(0), tz=UTC)
     assert failures.document(error)["why"] == refused.what
 
 
 def test_error_without_a_move_is_shown_unchanged() -> None:
     error = RolledBack("app/x is back at prepared: asked", why="asked", safe="What was done was undone.", hint="migrate status")
-    assert "✖ PKM-0611 app/x is back at prepared: asked" in failures.screen(error, Terminal())
+    assert "✖ PKM-0611 app/x is back at prepared: asked" in screen_of(error, Terminal())
 
 
 def test_lines_of_a_fix_are_not_folded() -> None:
@@ -92,7 +93,7 @@ def test_lines_of_a_fix_are_not_folded() -> None:
     lines = "infrastructure/applicationset.yaml: ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]\nk3s/x/values.yaml: retain: {}"
     result = CheckResult("block", fixes=read_fixes(lines))
     error = Blocked("retain-is-rendered: 12 of 19 render none", why=lines, hint="migrate preflight", check="retain-is-rendered", result=result)
-    text = failures.screen(error, Terminal(80))
+    text = screen_of(error, Terminal(80))
     assert "why" not in text
     assert all(line in text for line in lines.split("\n"))
     assert failures.document(error)["fix"] == lines.split("\n")
@@ -115,7 +116,7 @@ def test_lines_of_a_fix_are_not_folded() -> None:
 def test_prose_of_a_fix_is_folded_and_commands_are_not(fix: str, shown: list[str]) -> None:
     """A terminal would break a long sentence in the middle of a word."""
     result = CheckResult("block", fixes=read_fixes(fix))
-    lines = failures.screen(Blocked("x", result=result), Terminal(80)).splitlines()
+    lines = screen_of(Blocked("x", result=result), Terminal(80)).splitlines()
     start = next(n for n, line in enumerate(lines) if line.startswith("    fix"))
     assert [line.strip() for line in lines[start : start + len(shown)]] == shown
     page = Preflight("app/a", [CheckRecord("app/a", "c", result, datetime(2026, 11, 24, tzinfo=UTC))])
@@ -136,7 +137,7 @@ def test_logs_are_only_part_of_an_error_on_a_terminal() -> None:
         screen = formats.render(Failure(error, with_logs=True), "table", Terminal(80))
         assert shown in screen
         assert ("kubectl logs x" in screen) == (error is cause)  # a rollback has deleted that Pod
-        assert "such" not in failures.screen(error, Terminal(80)) + json.dumps(failures.document(error))
+        assert "such" not in screen_of(error, Terminal(80)) + json.dumps(failures.document(error))
 
 
 def test_no_command_needs_a_pod_that_the_rollback_has_deleted() -> None:

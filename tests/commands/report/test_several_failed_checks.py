@@ -10,6 +10,7 @@ from portkey_migrate.commands.report.status.history import History
 from portkey_migrate.core.model.results import block, ok, warn
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.moves.subjects.entry_checks import failure_of
+from tests.support.error_screens import screen_of
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RESULTS = {"first": block("it exists", "delete it"), "fine": ok(), "old": warn("old"), "second": block("no node", "kubectl uncordon NODE")}
@@ -26,7 +27,7 @@ def test_error_has_every_failed_check_with_its_fix():
     document = failures.document(error)
     assert (document["what"], document["check"]) == ("first: it exists", "first")
     assert document["fix"] == ["delete it", "# also failed: second: no node", "kubectl uncordon NODE"]
-    assert failures.screen(error, Terminal(80)).count("kubectl uncordon NODE") == 1
+    assert screen_of(error, Terminal(80)).count("kubectl uncordon NODE") == 1
 
 
 def test_history_has_every_failed_check():

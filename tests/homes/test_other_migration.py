@@ -30,6 +30,15 @@ def test_preflight_is_refused_if_k3s_has_got_a_temporary_object(load):
     assert "K3s has the ResourceQuota notes/pm-fence, which a move has created" in printed.text
 
 
+@pytest.mark.parametrize("command", ["doctor", "preflight"])
+def test_fence_that_a_finished_migration_has_left_on_k3s_is_no_alarm(load, command):
+    home = load("three-machines", *NOTES, FENCE, talos=fresh_talos())
+    home.init()
+    assert "under way" not in home.migrate(command).text
+    home.talos.put(FENCE)
+    assert "under way" in home.migrate(command).text
+
+
 @pytest.mark.parametrize("command", ["init", "preflight"])
 def test_kinds_of_temporary_objects_are_listed_once(load, monkeypatch, command):
     home = load("three-machines", *NOTES)

@@ -17,7 +17,7 @@ from portkey_migrate.commands.report.doctor import COMMAND as REPAIR
 from portkey_migrate.commands.session import notifications
 from portkey_migrate.commands.session.connections import Connections, environment
 from portkey_migrate.commands.session.end_of_k3s import is_finished
-from portkey_migrate.commands.session.other_migrations import Listed, other_migration_in
+from portkey_migrate.commands.session.other_migrations import other_migration_in
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.commands.session.repair import unrepaired_workloads
@@ -81,7 +81,8 @@ def examine(folder: Path, state: Path, options: Options) -> tuple[list[Finding],
         seal.refuse_untrusted(state, connections.name)
         journal = ReadOnlyJournal(state)
         connections = connections.with_journal(journal, options)
-    findings = Examination(plan, connections, state, journal).run()
+    examination = Examination(plan, connections, state, journal)
+    findings = examination.run() + examination.other_migration()
     if journal is not None and any(one.topic == "Talos API" and one.result.passes for one in findings):
         findings += _need_for_a_repair(connections, journal)
     return findings, connections.name
@@ -96,10 +97,10 @@ def _need_for_a_repair(connections: Connections, journal: ReadOnlyJournal) -> li
     return [Finding(_MOVED, warn(what, Fix(to_copy=REPAIR)))] if names else []
 
 
-def beside_checks(plan: Plan, connections: Connections, state: Path, lists: Listed, *, has_k3s: bool) -> list[Finding]:
+def beside_checks(plan: Plan, connections: Connections, state: Path, *, has_k3s: bool) -> list[Finding]:
     """The problems and warnings, for `migrate preflight`. `has_k3s`: False if the plan has ended K3s."""
     findings = []
-    for topic, result in Examination(plan, _impatient(connections), state, connections.journal, has_k3s, lists).run():
+    for topic, result in Examination(plan, _impatient(connections), state, connections.journal, has_k3s).run():
         if topic == _COMMAND and not result.passes:  # the operator has found a way to start this program
             findings.append(Finding(topic, warn(f"{result.message}, so type `portkey-migrate` in each printed command")))
         elif result.verdict not in ("ok", "skip"):
@@ -127,7 +128,6 @@ class Examination:
     state: Path
     journal: ReadOnlyJournal | None = None  # None: it is not trusted
     has_k3s: bool = True
-    lists: Listed | None = None  # those that the command has read already
     _nodes: list[Mapping[str, Any]] = field(default_factory=list)  # of K3s
     _versions: dict[str, str] = field(default_factory=dict)  # of Kubernetes, by cluster
 
@@ -199,11 +199,14 @@ class Examination:
         if side == "source":
             self._nodes = list(seen["nodes"])
         found.append(Finding(f"{name} API", ok(f"{kube.access.server}, Kubernetes {seen['version']}, {count(len(seen['nodes']), 'node')}")))
-        clock = self.connections.ports.clock
-        found.append(Finding(f"clock of {name}", same_clock(clock.now(), seen["date"])))
-        if self.journal is not None and (other := other_migration_in([kube], self.journal, clock, self.lists)):
-            found.append(Finding(f"migration of {name}", block(f"{other.what}. {other.why}", self._fix(other.hints))))
+        found.append(Finding(f"clock of {name}", same_clock(self.connections.ports.clock.now(), seen["date"])))
         return found
+
+    def other_migration(self) -> list[Finding]:
+        """After `run`. It takes the clusters together, because K3s keeps its fences when a migration has finished."""
+        kubes = [self.connections.kube(side) for side in CLUSTERS if side in self._versions]
+        other = other_migration_in(kubes, self.journal, self.connections.ports.clock) if self.journal is not None else None
+        return [Finding("migration", block(f"{other.what}. {other.why}", self._fix(other.hints)))] if other else []
 
     def _proxmox(self) -> list[Finding]:
         needed = privileges_of(self.plan)

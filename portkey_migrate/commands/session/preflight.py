@@ -33,8 +33,8 @@ def of_plan(viewer: Viewer, state: Path) -> tuple[list[CheckRecord], Faults, Doc
     """The results of the checks, and what only `lint` and `doctor` find."""
     viewer.reads.widen()
     records = plan_preflight.of_plan(viewer.subjects)
-    context = viewer.subjects.phase_context("K3s")
-    findings = doctor.beside_checks(viewer.plan, viewer.connections, state, context.list, has_k3s="source" in context.sides)
+    has_k3s = "source" in viewer.subjects.phase_context("K3s").sides
+    findings = doctor.beside_checks(viewer.plan, viewer.connections, state, has_k3s=has_k3s)
     for alike in grouped((finding.reason, finding) for finding in findings).values():
         topics = {finding.topic for finding in alike}
         if same := next((record for record in _findings(records) if topics & causes_of(record)), None):

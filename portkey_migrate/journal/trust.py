@@ -20,6 +20,7 @@ SEAL: Final = "seal"  # the row in `meta` that holds the number of commits and t
 _LINEAGE: Final = re.compile(r"[0-9a-f]{32}")  # checked because it is used as a file name and may come from a foreign journal
 _DIGITS: Final = 19
 ELSEWHERE: Final = "it was not written by this user on this machine"
+OLDER: Final = "it is an older copy"
 
 
 def own_folder() -> Path:
@@ -84,7 +85,7 @@ def distrust_reason(meta: Mapping[str, str], known: tuple[bytes, int] | None) ->
     if known is None:
         return ELSEWHERE
     missing = known[1] - commits_of(meta.get(SEAL, ""))
-    return f"it is an older copy: the newest {missing} commits are missing" if missing > 0 else ""
+    return f"{OLDER}: the newest {missing} commits are missing" if missing > 0 else ""
 
 
 def refuse_unknown(path: Path, meta: Mapping[str, str]) -> None:
@@ -94,10 +95,10 @@ def refuse_unknown(path: Path, meta: Mapping[str, str]) -> None:
 
 
 def untrusted_error(path: Path, why: str) -> UntrustedJournal:
-    """The error for a journal that is not trusted."""
-    return UntrustedJournal(
-        f"{path} is not trusted: {why}", why="a journal decides what the next command does, including deletions", hint="migrate trust", reason=why
-    )
+    """The error for a journal that is not trusted. The clusters have the newest copy, and refuse an older one even if it is trusted."""
+    hint = ["migrate state restore", "migrate trust"] if why.startswith(OLDER) else "migrate trust"
+    risk = "a journal decides what the next command does, including deletions"
+    return UntrustedJournal(f"{path} is not trusted: {why}", why=risk, hint=hint, reason=why)
 
 
 def _path(lineage: str, folder: str = "journals") -> Path:

@@ -93,8 +93,9 @@ def test_older_copy_is_refused(closed_journal: Path, open_journal: Open, begin: 
     newer.close()
     shutil.rmtree(closed_journal)
     shutil.copytree(tmp_path / "backup", closed_journal)
-    with pytest.raises(UntrustedJournal, match="older copy"):
+    with pytest.raises(UntrustedJournal, match="older copy") as refusal:
         open_journal()
+    assert refusal.value.hint == ["migrate state restore", "migrate trust"]
     snapshot = load(closed_journal)
     assert snapshot is not None
     assert "older copy" in snapshot.untrusted

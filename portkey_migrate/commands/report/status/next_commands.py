@@ -7,6 +7,7 @@ from portkey_migrate.commands.report.status.serving import OpenTransition
 from portkey_migrate.commands.report.status.status import SubjectStatus
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, FINISH_TASK
+from portkey_migrate.journal.trust import OLDER
 
 Commands = list[tuple[str, str]]
 
@@ -17,7 +18,10 @@ AT_FIRST = (
 )
 ELSEWHERE = ("migrate state restore", "if it has begun on another computer")
 
-UNTRUSTED = (("migrate trust", "shows what commands would do with this journal, then asks whether to trust it"),)
+
+def for_untrusted(why: str) -> Commands:
+    restore = [("migrate state restore", "gets the newest copy from the clusters")] if why.startswith(OLDER) else []
+    return [*restore, ("migrate trust", "shows what commands would do with this journal, then asks whether to trust it")]
 
 
 def commands(

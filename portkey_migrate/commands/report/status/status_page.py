@@ -91,7 +91,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         serving=serving_,
         next=next_commands.commands(statuses, moving, only, locked=locked, erased=snapshot.erased)
         if not snapshot.untrusted
-        else list(next_commands.UNTRUSTED),
+        else next_commands.for_untrusted(snapshot.untrusted),
         holder={**vars(snapshot.operator), "since": words.utc(snapshot.operator.since)} if locked else {},
         clusters={role: pin.uid for role, pin in snapshot.pins.items()},
         subjects=snapshot.count,

@@ -390,7 +390,9 @@ def compare_with_clusters(session: Session, stated: Mapping[str, Side]) -> Outco
             left.append(id_)
     journal.set_unrestored(left)
     moves = [move for move in unfinished(transitions.subjects) if move.subject.id not in left]
-    lines = ["The journal is restored.", *(line for move in moves for line in _described(move, sides.get(move.subject.id)))]
+    lines = ["The journal is restored, and any other copy of it is refused from now on."]
+    for move in moves:
+        lines += _described(move, sides.get(move.subject.id))
     if not errors:
         return Outcome("", "", lines=(*lines, *([] if moves else ["No move is unfinished. Next: migrate status"])))
     first = errors[0]

@@ -58,6 +58,23 @@ def test_second_user_rolls_back_and_a_third_one_finishes(case, step, side):
     assert case.faults() == []
 
 
+def test_first_directory_takes_the_migration_back_from_a_second_one_of_the_same_user(case, tmp_path):
+    case.environment["PASSPHRASE"] = "correct horse battery staple"
+    case.deploy("notes.yaml")
+    case.init_as_written()
+    case.migrate("state backup --passphrase-from env:PASSPHRASE")
+    case.migrate("advance app notes --to prepared -y")
+    contexts = f"--source-context {case.source.machine.name} --target-context {case.target.machine.name}"
+    assert "any other copy" in case.migrate(f"state restore -C {tmp_path} {contexts} --passphrase-from env:PASSPHRASE")
+
+    refusal = case.migrate("rollback app notes --to planned -y", status=8)
+    assert refusal.index("migrate state restore") < refusal.index("migrate trust")
+    assert "Next: migrate state restore" in case.migrate("status", status=None)
+    case.migrate("state restore --passphrase-from env:PASSPHRASE")
+    case.migrate("rollback app notes --to planned -y")
+    assert case.faults() == []
+
+
 @pytest.mark.ends_home
 @in_home("changes", Renamed("notes", "diary"))
 def test_teammate_declines_a_restore_repeats_it_later_and_adopts_the_app_on_its_first_copy(case, tmp_path):

@@ -96,7 +96,10 @@ class Finisher:
         found: list[Ending] = []
         model = self._model(lambda context, records: found.append(self._ahead(context, records)))
         if not model.is_allowed():
-            raise model.refusals[0]
+            refusal = model.refusals[0]
+            if refusal.proposes("migrate finish"):
+                refusal.hint = "migrate finish --dry-run"
+            raise refusal
         return found[0]
 
     def run(self, show: Callable[[Ending], None]) -> Outcome:

@@ -45,6 +45,7 @@ def test_finish_is_refused_until_all_apps_are_committed_and_continues_after_kill
         advance_until_done(operator)
         assert all("migrate finish" in said(result) for result in (operator.results[-1], operator.run_command("status")))
         assert "no-name-ends-with-k3s" in said(operator.run_command(*FINISH))
+        assert operator.run_command("finish", "--dry-run", "-o", "json").error["next"] == ["migrate finish --dry-run"]
         for app in ("alpha", "beta"):
             operator.lab.ask("point", host=f"{app}.lab.test", address="10.0.0.160")
 

@@ -59,7 +59,7 @@ _STEPS = (
     ("Create the trial", "Remove the trial", "trial-namespace trial-setting trial-object"),
     ("Copy the volumes", "", "trial-copy"),
     ("Restore the volumes", "", "trial-room trial-restore"),
-    ("Isolate it and verify that", "", "trial-prover trial-policy"),
+    ("Isolate the trial", "", "trial-prover trial-policy"),
     ("Start and watch the app", "", "trial-pod trial-verdict"),
     ("", "", "start-trial-copy end-trial-copy end-trial-restore discard-trial-volume trial-stop trial-removal"),
     # ---- relocations ----

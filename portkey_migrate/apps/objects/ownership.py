@@ -102,7 +102,7 @@ class ReturnFields(_OfOwnership):
     at_commit: bool = False
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        changed = (template.workload_of(change.ref) if change.ref.kind == template.KIND else change.ref for change in recorded_changes.values())
+        changed = (ownership.object_of(change.ref) if change.ref.kind == template.KIND else change.ref for change in recorded_changes.values())
         return any((ref.system, ref.kind, ref.name) == (self.side, self.object_kind, self.object) for ref in changed)
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:

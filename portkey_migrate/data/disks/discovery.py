@@ -22,10 +22,11 @@ from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.inspection.nodes.machine_data import NFS, MachineData
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.storage.nfs import overlap, share_of
-from portkey_migrate.inspection.storage.ways import Ways, local_path
+from portkey_migrate.inspection.storage.ways import Ways
 from portkey_migrate.systems.k3s.hardware import is_needed_by_system
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.mounts import Location, locate
+from portkey_migrate.systems.kube.volume_place import path_of
 from portkey_migrate.systems.talos.existing_volumes import FILE_SYSTEMS
 
 _MINUTES_TO_CARRY = 15
@@ -46,7 +47,7 @@ def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Contex
     key, deployers = ObjectKey("PersistentVolume", "", volume.volume), assignment.deployers
     bound, on_machines = assignment.objects.get(key) or {}, MachineData(assignment.index).on_machines()
     nodes = {volume.node} if volume.folder else {machine for data in on_machines if data.volume == volume.volume for machine in data.machines}
-    if not (folder := volume.folder or local_path(bound)) or len(nodes) != 1:
+    if not (folder := volume.folder or path_of(bound)) or len(nodes) != 1:
         refuse(app, f"PVC {volume.namespace}/{volume.claim} is not a directory on a single node, so its way cannot be {DISK}", _COPY_IT)
     is_tracked = bound and (
         "argocd.argoproj.io/tracking-id" in ObjectMeta(bound).annotations or "argocd.argoproj.io/instance" in ObjectMeta(bound).labels
@@ -125,6 +126,6 @@ def _other_users(app: App, disk: DataDisk, volumes: Sequence[Volume], assignment
     for data in MachineData(assignment.index).on_machines():
         bound = assignment.objects.get(ObjectKey("PersistentVolume", "", data.volume)) or {}
         exported = (data.name if data.key == NFS else share_of(bound)).rpartition(":")[2]
-        folder = data.name if data.user else "" if value_at(bound, MADE_BY_FIELD) else local_path(bound) or exported
+        folder = data.name if data.user else "" if value_at(bound, MADE_BY_FIELD) else path_of(bound) or exported
         if folder and disk.node in data.machines and overlap(f":{folder}", f":{disk.mount}") and (data.name, data.user) not in own:
             yield data.what

@@ -7,7 +7,6 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from ipaddress import ip_address
 from typing import Any, NamedTuple, Protocol
 
 from portkey_migrate.core.cluster.context import is_finished, is_node_ready
@@ -21,6 +20,7 @@ from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.storage import longhorn
 from portkey_migrate.inspection.storage.nfs import server_of, share_of
+from portkey_migrate.systems.talos.network_services import is_address
 
 #: The keys below `leave-behind` in phases/migration.yaml.
 CLAIMS, VOLUMES, HOST_PATHS, NFS, CEPH = "claims", "volumes", "host-paths", "nfs", "ceph"
@@ -246,7 +246,7 @@ class MachineData:
         server = server_of(share)
         if machines := self._machines_at(server, services=services):
             return machines
-        addresses = () if _is_address(server) else self.resolve(server)
+        addresses = () if is_address(server) else self.resolve(server)
         if addresses is None:
             return frozenset(self._nodes)
         return frozenset().union(*(self._machines_at(address, services=services) for address in addresses))
@@ -265,14 +265,14 @@ class MachineData:
 
     def _server_text(self, share: str) -> str:
         server = server_of(share)
-        is_unknown = not _is_address(server) and not self._machines_at(server, services=True) and self.resolve(server) is None
+        is_unknown = not is_address(server) and not self._machines_at(server, services=True) and self.resolve(server) is None
         return f"{share}, whose server this computer cannot resolve" if is_unknown else share
 
     def _machines_at(self, server: str, *, services: bool) -> frozenset[str]:
         """The machines behind an address or a name."""
         if server in ("localhost", self.shared_address) or server.startswith("127."):
             return frozenset(self._nodes)
-        names = {server} if _is_address(server) else {server, server.partition(".")[0]}
+        names = {server} if is_address(server) else {server, server.partition(".")[0]}
         if nodes := frozenset(name for name, node in self._nodes.items() if names & {name, *_addresses(node)}):
             return nodes
         found = (service for service in self.cluster.list(self.side, "Service") if _is_service(service, server, inside=services))
@@ -336,14 +336,6 @@ def _creators(pod: Object) -> set[tuple[str, str]]:
     above = {"ReplicaSet": "Deployment", "Job": "CronJob"}
     owners = [(str(owner["kind"]), str(owner["name"])) for owner in pod["metadata"].get("ownerReferences") or ()]
     return {(above[kind], name.rpartition("-")[0]) if kind in above else (kind, name) for kind, name in owners}
-
-
-def _is_address(server: str) -> bool:
-    try:
-        ip_address(server)
-    except ValueError:
-        return False
-    return True
 
 
 def _is_service(service: Object, server: str, *, inside: bool) -> bool:

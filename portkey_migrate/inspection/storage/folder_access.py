@@ -17,6 +17,7 @@ from portkey_migrate.core.model.relocation import FOLDER_CLAIM
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, NFS, Lister, MachineData, PodOwner, data_folders
 from portkey_migrate.inspection.storage.nfs import can_write, is_provisioner, is_smb, server_of, share_of
+from portkey_migrate.systems.kube.volume_place import path_of
 
 #: The label of the volume with which the provisioner of NFS subfolders mounts the folder that contains all others.
 _ROOT_OF_PROVISIONER = "metadata.labels.nfs-subdir-external-provisioner"
@@ -75,7 +76,7 @@ class FolderAccesses:
         """The access by the claim of a PersistentVolume. It has no places unless that is a folder."""
         namespace, claim = (str(value_at(volume, f"spec.claimRef.{key}")) for key in ("namespace", "name"))
         access = Access(CLAIMS, f"{namespace}/{claim}", namespace, frozenset(), volume=str(value_at(volume, "metadata.name")))
-        if not share_of(volume) and not _path_of(volume):
+        if not share_of(volume) and not path_of(volume):
             return access
         users = self._users_of(namespace, claim)
         access = access._replace(users=tuple(user.owner.what for user in users), writes=any(user.writes and user.owner.is_on for user in users))
@@ -156,7 +157,7 @@ class FolderAccesses:
         machines = owner.machines
         for volume in owner.spec.get("volumes") or ():
             bound = self._volumes.get((owner.namespace, value_at(volume, "persistentVolumeClaim.claimName")))
-            if bound is not None and _path_of(bound):
+            if bound is not None and path_of(bound):
                 machines = machines & self._machine_data.allowed_machines(bound) or machines
         return machines if owner.is_on or len(machines) == 1 else frozenset()
 
@@ -165,7 +166,7 @@ class FolderAccesses:
         machines = self._machine_data.allowed_machines(volume)
         if len(machines) > 1 and users:
             machines &= frozenset().union(*(self._machines_of(user.owner) for user in users))
-        return places_on(machines, _path_of(volume))
+        return places_on(machines, path_of(volume))
 
     # ---- shares ----
 
@@ -205,7 +206,7 @@ class FolderAccesses:
         paths = {}
         for volume in owner.spec.get("volumes") or ():
             bound = self._volumes.get((owner.namespace, value_at(volume, "persistentVolumeClaim.claimName")))
-            paths[volume["name"]] = _path_of(bound or {}) or "".join(data_folders({"volumes": [volume]}))
+            paths[volume["name"]] = path_of(bound or {}) or "".join(data_folders({"volumes": [volume]}))
         for container in containers_of(owner.spec):
             for mount in container.get("volumeMounts") or ():
                 if path := paths.get(mount["name"]):
@@ -222,10 +223,6 @@ def host_path_accesses(user: str, namespace: str, pods: Object, machines: Collec
 
 def places_on(machines: Iterable[str], folder: str) -> frozenset[Place]:
     return frozenset(Place.of(machine, folder) for machine in machines)
-
-
-def _path_of(volume: Object) -> str:
-    return str(value_at(volume, "spec.local.path") or value_at(volume, "spec.hostPath.path") or "")
 
 
 def _serves(access: Access, other: Access) -> bool:

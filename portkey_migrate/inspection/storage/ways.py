@@ -14,6 +14,7 @@ from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.nodes.machine_data import Data, Lister, MachineData
 from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.inspection.storage.nfs import is_smb, share_of
+from portkey_migrate.systems.kube.volume_place import path_of
 
 NFS, SMB, CEPHFS, LONGHORN, HOST_PATH = "nfs", "smb", "cephfs", "longhorn", "host-path"
 
@@ -22,7 +23,7 @@ def storage_of(volume: Object) -> str:
     """The storage of a PersistentVolume, as a word for people; the name of its driver if that is not a known one."""
     if share_of(volume):
         return SMB if is_smb(volume) else NFS
-    if local_path(volume):
+    if path_of(volume):
         return LOCAL_PATH
     _, storage = of_driver(str(value_at(volume, "spec.csi.driver") or "other"))
     return storage
@@ -79,7 +80,3 @@ class Ways:
     @cached_property
     def _has_own_ceph(self) -> bool:
         return bool(self._machine_data.ceph_machines())
-
-
-def local_path(volume: Object) -> str:
-    return str(value_at(volume, "spec.local.path") or value_at(volume, "spec.hostPath.path") or "")

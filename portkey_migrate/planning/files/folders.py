@@ -19,9 +19,9 @@ from portkey_migrate.data.volumes.node_folders import read_node_folders
 from portkey_migrate.inspection.assignment.objects import CLAIM
 from portkey_migrate.inspection.nodes.on_talos import named_nodes
 from portkey_migrate.inspection.nodes.placement import quantity
-from portkey_migrate.inspection.storage.ways import local_path
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.apps import FoundApp
+from portkey_migrate.systems.kube.volume_place import path_of
 
 #: Where hardly anybody mounts a disk with data.
 _ON_SYSTEM_DISK = re.compile(r"/(etc|opt|root|tmp|usr|var(?!/mnt/))/")
@@ -76,7 +76,7 @@ def large_folders(home: Home, app: FoundApp) -> Iterator[LargeFolder]:
             yield LargeFolder(folder, folder, _node_of_folder(home, folder))
     for claim in (claim for claim in app.claims if claim.way == COPY and quantity(claim.size) >= _LARGE):
         volume = volume_of(home.assignment, ObjectKey(CLAIM, claim.namespace, claim.name))
-        if (path := local_path(volume)) and not _ON_SYSTEM_DISK.match(path) and not home.ways.claims_with_the_same_files(volume):
+        if (path := path_of(volume)) and not _ON_SYSTEM_DISK.match(path) and not home.ways.claims_with_the_same_files(volume):
             nodes = [claim.node] if claim.node else app.nodes or [machine.name for machine in home.machines]
             yield LargeFolder(f"{claim.namespace}/{claim.name}", path, nodes[0] if len(nodes) == 1 else "")
 

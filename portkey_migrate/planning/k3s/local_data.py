@@ -24,8 +24,8 @@ from portkey_migrate.inspection.nodes.machine_data import CLAIMS, Data, MachineD
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.placement import device_of, quantity
 from portkey_migrate.inspection.storage.folder_access import FolderAccesses
-from portkey_migrate.inspection.storage.ways import local_path
 from portkey_migrate.planning.k3s.machines import Machine
+from portkey_migrate.systems.kube.volume_place import path_of
 
 _DNS_PORT = 53
 
@@ -75,7 +75,7 @@ def local_data(assignment: Assignment, mounts: Sequence[Mount], machines: Sequen
             app=copied[name].apps[0],
             mount=copied[name],
             machine=machine,
-            is_on_card=_is_on_card(by_name[machine], local_path(volume) if volume else name),
+            is_on_card=_is_on_card(by_name[machine], path_of(volume) if volume else name),
             can_leave_on_k3s=bool(volume) and not (why_volume_stays(volume, classes, accesses) or has_fixed_name or is_stuck),
             # On Talos, a Pod that repels this one can have started on its machine.
             can_return_on_talos=can_restart and not (has_fixed_name or repelling or needs_its_dns),

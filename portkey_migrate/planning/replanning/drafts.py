@@ -1,6 +1,6 @@
 """The two plans that can follow an edited one: with the owner's order, or with the proposed one."""
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import chain
@@ -10,7 +10,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.planning.replanning.merging import Merge
 from portkey_migrate.planning.replanning.own_layout import OwnLayout
 from portkey_migrate.planning.replanning.parts import Part
-from portkey_migrate.planning.replanning.phase_texts import PhaseText, by_stem, subject_of, with_phases
+from portkey_migrate.planning.replanning.phase_texts import PhaseText, by_stem, subject_of, subjects_in, with_phases
 from portkey_migrate.planning.replanning.versions import APPS, MIGRATION, Version, Versions
 from portkey_migrate.planning.replanning.weaving import woven
 
@@ -75,7 +75,7 @@ class Draft:
         if self.versions.is_under_way:
             return {}
         wrote, owners, proposed = (_tasks_of(version.phases) for version in (self.versions.wrote, self.versions.owners, self.proposed))
-        fixed = {*self.versions.begun, *(_subjects(self.versions.owners.phases) - owners.keys())}
+        fixed = {*self.versions.begun, *(subjects_in(self.versions.owners.phases) - owners.keys())}
         relocated = {_relocated_app(row) for subject, row in owners.items() if subject in self.versions.begun}
         tasks = {}
         for subject, row in (wrote | owners | proposed).items():
@@ -115,7 +115,7 @@ class Draft:
 
     def _in_owners_order(self, owners: list[PhaseText], proposed: Sequence[PhaseText]) -> list[PhaseText]:
         ended = max((number for number, phase in enumerate(owners, 1) if phase.name in self.versions.ended), default=0)
-        phases = [*owners[:ended], *woven(owners[ended:], proposed, self._tasks.keys() - _subjects(owners))]
+        phases = [*owners[:ended], *woven(owners[ended:], proposed, self._tasks.keys() - subjects_in(owners))]
         with_apps = (number for number, phase in enumerate(phases, 1) if any(subject.startswith("app/") for subject in phase.subjects))
         position = max(*with_apps, len(self.versions.begun_phases), ended) or len(phases) - 1
         return [*phases[:position], *self.new_apps, *phases[position:]]
@@ -128,7 +128,7 @@ class Draft:
             phases[-1] = replace(phases[-1], rows=[*phases[-1].rows, *later.pop(0).rows])
         phases += later
         phases = [*_with_owners_keys(phases, owners, self.versions.wrote.phases)]
-        return woven(phases, owners, _subjects(owners) - _subjects(phases))
+        return woven(phases, owners, subjects_in(owners) - subjects_in(phases))
 
     def _continues(self, begun: PhaseText, proposed: PhaseText) -> bool:
         return begun.identity == proposed.identity and begun.name not in self.versions.ended and not self.versions.is_under_way
@@ -151,10 +151,6 @@ def _with_owners_keys(phases: Sequence[PhaseText], owners: Sequence[PhaseText], 
 
 def _moved(phase: PhaseText) -> list[str]:
     return [subject for subject in phase.subjects if not subject.startswith("task/")]
-
-
-def _subjects(phases: Collection[PhaseText]) -> set[str]:
-    return {*chain.from_iterable(phase.subjects for phase in phases)}
 
 
 def _tasks_of(phases: Sequence[PhaseText]) -> dict[str, Part]:

@@ -7,7 +7,7 @@ from functools import cached_property
 from itertools import chain, product
 
 from portkey_migrate.planning.replanning.parts import Part
-from portkey_migrate.planning.replanning.phase_texts import PhaseText, subjects_of
+from portkey_migrate.planning.replanning.phase_texts import PhaseText, subjects_in, subjects_of
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class OwnLayout:
             written = self._origins[phase.name].subjects if phase.name in self._origins else []
             for block in SequenceMatcher(None, written, phase.subjects, autojunk=False).get_matching_blocks():
                 unmoved.update(written[block.a : block.a + block.size])
-        in_both = _subjects(self.wrote) & _subjects(self.owners)
+        in_both = subjects_in(self.wrote) & subjects_in(self.owners)
         return {subject for subject in in_both - unmoved if subject.startswith("task/")}
 
     def with_comments(self, phases: Sequence[PhaseText]) -> list[PhaseText]:
@@ -68,10 +68,6 @@ def _likeness(own: PhaseText, written: PhaseText) -> tuple[bool, int]:
 
 def _rows(phases: Sequence[PhaseText]) -> Iterator[Part]:
     return chain.from_iterable(phase.rows for phase in phases)
-
-
-def _subjects(phases: Sequence[PhaseText]) -> set[str]:
-    return {*chain.from_iterable(phase.subjects for phase in phases)}
 
 
 def _comments(row: Part) -> list[str]:

@@ -2,8 +2,9 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import Any
 
 from portkey_migrate.core.plan.home import PHASE_FILE
@@ -115,3 +116,7 @@ def _names(phases: Sequence[PhaseText], before: Sequence[str], begun: Collection
 
 def _renamed(text: str, names: Mapping[str, str]) -> str:
     return _PHASE.sub(lambda match: f"phase/{names.get(match[1]) or match[1]}", text)
+
+
+def subjects_in(phases: Iterable[PhaseText]) -> set[str]:
+    return {*chain.from_iterable(phase.subjects for phase in phases)}

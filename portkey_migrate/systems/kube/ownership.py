@@ -28,9 +28,10 @@ def ref_of(owned: Ref) -> Ref:
     return Ref(owned.system, KIND, owned.namespace, f"{owned.kind}/{owned.name}")
 
 
-def object_of(ownership: Ref) -> Ref:
-    kind, _, name = ownership.name.partition("/")
-    return Ref(ownership.system, kind, ownership.namespace, name)
+def object_of(part: Ref) -> Ref:
+    """The object to which an `Ownership` or a `Template` belongs."""
+    kind, _, name = part.name.partition("/")
+    return Ref(part.system, kind, part.namespace, name)
 
 
 def read(kube: Reader, ref: Ref) -> Observation:

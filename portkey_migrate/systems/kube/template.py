@@ -20,6 +20,7 @@ from portkey_migrate.core.cluster.workloads import is_owned
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, unflatten, value_at
 from portkey_migrate.core.model.changes import annotation_path
+from portkey_migrate.systems.kube.ownership import object_of
 lazy from portkey_migrate.systems.kube.reader import Reader
 
 Object = Mapping[str, Any]
@@ -56,11 +57,6 @@ def ref_of(workload: Ref) -> Ref:
     return Ref(workload.system, KIND, workload.namespace, f"{workload.kind}/{workload.name}")
 
 
-def workload_of(template: Ref) -> Ref:
-    kind, _, name = template.name.partition("/")
-    return Ref(template.system, kind, template.namespace, name)
-
-
 def calls_for(kind: str) -> list[tuple[str, str]]:
     """The verbs and kinds that both changes need for a workload of this kind."""
     if kind == "Deployment":
@@ -70,7 +66,7 @@ def calls_for(kind: str) -> list[tuple[str, str]]:
 
 def read(kube: Reader, ref: Ref) -> Observation:
     """The observation has the version and the uid of the workload."""
-    place = workload_of(ref)
+    place = object_of(ref)
     workload = kube.raw(place.kind, place.namespace, place.name)
     if workload is None:
         return Observation(None)
@@ -98,7 +94,7 @@ def _revision(kube: Reader, place: Ref, workload: Object) -> Any:
 def request(change: Change, seen: Observation) -> Request:
     """The next request. Raises `Conflict` while the controller has not seen the one before."""
     found = seen.object or {}
-    kind = workload_of(change.ref).kind
+    kind = object_of(change.ref).kind
     workload = found[WORKLOAD]
     template = workload["spec"]["template"]
     if found[IMAGES] == OWN:

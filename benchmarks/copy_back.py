@@ -25,6 +25,8 @@ from tests.data.volume_copy.volumes import change, mounted
 _RELEASE = "1ea84a22"
 _PROGRAM = "portkey_migrate/data/copy/volume_copy"
 _LIMIT = 1.2
+#: The release needs `copy_file_range`, which the Python in a Pod has, and a portable build lacks.
+_PYTHON = sys.executable if hasattr(os, "copy_file_range") else "/usr/bin/python3"
 #: The name of a case, and what the app does before each pass.
 Case = tuple[str, Callable[[], None]]
 
@@ -51,6 +53,8 @@ def last_passes(work: Path, write: Callable[[], None], rounds: int) -> tuple[lis
     today = Copy(work / "talos", work / "k3s", work, at_rest=AT_REST).with_store(work / "store")
     earlier = Copy(work / "talos", work / "k3s-earlier", work, at_rest=AT_REST)
     earlier.sender.program = earlier.receiver.program = work / _PROGRAM
+    for side in (today.sender, today.receiver, earlier.sender, earlier.receiver):
+        side.python = _PYTHON
     costs: dict[Copy, list[Cost]] = {today: [], earlier: []}
     with today, earlier:
         for copy in costs:

@@ -47,6 +47,7 @@ class Side:
         self.state.mkdir(parents=True)
         self.process: subprocess.Popen[bytes] | None = None
         self.prefix: list[str] = []  # a command that starts the program
+        self.python = sys.executable
         self.program = Path(volume_copy.__file__).parent
         self.prelude = ""  # Python code that runs before it
         self._read = 0
@@ -55,7 +56,7 @@ class Side:
         self.kill()
         script = f"{self.prelude}\n{'' if changes is None else KILLED}\nimport runpy; runpy.run_module('volume_copy', run_name='__main__')"
         program = ["-c", script, *([] if changes is None else [str(changes)])]
-        command = [*self.prefix, sys.executable, "-S", *program, "--folder", str(self.volume), "--key", str(self._key), "--state", str(self.state)]
+        command = [*self.prefix, self.python, "-S", *program, "--folder", str(self.volume), "--key", str(self._key), "--state", str(self.state)]
         environment = {**os.environ, **volume_copy.ENVIRONMENT, "PYTHONDONTWRITEBYTECODE": ""}
         with self._log.open("wb") as log:
             self.process = subprocess.Popen([*command, *arguments], cwd=self.program.parent, env=environment, stdout=log)

@@ -78,13 +78,8 @@ servers: $(READY) ## Install the API server and etcd for `bench` and the suite c
 	@$(BIN)/python -m tests.e2e.programs --servers
 
 bench: servers ## Benchmarks: start-up time, journal, large plans, downtime, relays, 500 apps
-	@$(BIN)/python -m benchmarks.cold_start
-	@$(BIN)/python -m benchmarks.durable_step
-	@$(BIN)/python -m benchmarks.status_at_scale
-	@$(BIN)/python -m benchmarks.plan_load
-	@$(BIN)/python -m benchmarks.outage
-	@$(BIN)/python -m benchmarks.relay
-	@$(BIN)/python -m benchmarks.many_apps
+	@status=0; for name in cold_start durable_step status_at_scale plan_load outage relay many_apps; do \
+		$(BIN)/python -m benchmarks.$$name || status=1; done; exit $$status
 
 screens: $(READY) ## Run the start guides in the lab, and update the screens of the manual
 	@$(BIN)/python -m docs.generators.screens

@@ -31,8 +31,6 @@ FEW, MANY = 50, 500
 MAX_RATIO, MAX_MIB = 12.0, 500.0
 ROUNDS = 2
 PAGE = 500  # objects that `migrate` asks for in one request
-#: Secrets are listed once as metadata and once with their values. `preflight` also tests the connection with a list of nodes and a short timeout.
-LISTED_TWICE = ("secrets", "nodes")
 _ISOLATED = "--isolated"
 _REFUSED = 3
 #: Answers to the questions of `migrate init` that have no choices.
@@ -103,9 +101,7 @@ def run(server: Server, kubeconfig: Path, folder: Path, *words: str) -> Run:
         sys.exit(f"migrate {' '.join(words)} exited with {child.returncode}")
     # The server has a few objects of its own of most kinds.
     pages = {resource: math.ceil((count + 10) / PAGE) for resource, count in server.created.items()}
-    lists = server.lists() - before
-    repeated = [resource for resource, count in lists.items() if count > pages.get(resource, 1) * (2 if resource in LISTED_TWICE else 1)]
-    return Run(seconds, usage.ru_maxrss / 1024, repeated)
+    return Run(seconds, usage.ru_maxrss / 1024, [resource for resource, count in (server.lists() - before).items() if count > pages.get(resource, 1)])
 
 
 def decide(folder: Path) -> None:
@@ -159,11 +155,10 @@ def main() -> int:
     for command, few in results[0].items():
         many = results[1][command]
         ratio, times = many.seconds / few.seconds, f"{many.seconds:.1f} s / {few.seconds:.1f} s"
-        repeated = sorted({*few.repeated, *many.repeated})
         rows += [
             (f"{command}: {MANY} apps, relative to {FEW}", f"{ratio:.1f}× ({times})", f"≤ {MAX_RATIO:g}×", ratio <= MAX_RATIO),
             (f"{command}: memory with {MANY} apps", f"{many.mebibytes:.0f} MiB", f"≤ {MAX_MIB:g} MiB", many.mebibytes <= MAX_MIB),
-            (f"{command}: kinds that are listed again", ", ".join(repeated) or "none", "none", not repeated),
+            (f"{command}: kinds that are listed again", ", ".join(many.repeated) or "none", "none", not many.repeated),
         ]
     return print_results(rows)
 

@@ -28,8 +28,7 @@ from portkey_migrate.traffic.relays import haproxy
 APP, CLIENT, PORT = "10.0.0.1", "10.0.0.2", 8080
 MEBIBYTES, ROUNDS, CONNECTIONS = 256, 5, 100
 REQUESTS = 1000
-MIN_RATIO = 0.9
-MAX_MEMORY = 10  # MiB; the Pod of a relay requests 16
+MIN_RATIO, MAX_MEMORY = 0.9, 20
 #: Holds connections open in the client's network, each after a request, until its input ends.
 IDLE_CLIENTS = f"""
 import socket, sys
@@ -113,9 +112,9 @@ def milliseconds_of_request(at_client: Sequence[str], address: str) -> float:
 
 
 def peak_memory(process: int) -> float:
-    """In MiB, without the program and its libraries. The relays of a node share those, and their size depends on the build."""
-    kibibytes = dict(re.findall(r"(\w+):\s+(\d+) kB", Path(f"/proc/{process}/status").read_text()))
-    return (int(kibibytes["VmHWM"]) - int(kibibytes["RssFile"])) / 1024
+    """In MiB, with all pages of the libraries, although the relays of a node share them."""
+    (kibibytes,) = re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{process}/status").read_text())
+    return int(kibibytes) / 1024
 
 
 def processor_seconds(process: int) -> float:
@@ -153,7 +152,7 @@ def measure(work: Path) -> int:
     return print_results(
         [
             ("speed of a download relative to the direct path", f"{ratio:.2f}", f">= {MIN_RATIO}", ratio >= MIN_RATIO),
-            (f"own peak memory of a relay, with {CONNECTIONS} idle connections", f"{memory:.1f} MiB", f"<= {MAX_MEMORY} MiB", memory <= MAX_MEMORY),
+            (f"peak memory of a relay, with {CONNECTIONS} idle connections", f"{memory:.1f} MiB", f"<= {MAX_MEMORY} MiB", memory <= MAX_MEMORY),
         ]
     )
 

@@ -13,7 +13,7 @@ OF_K3S = (
     "-A KUBE-ROUTER-INPUT -s 10.42.0.9/32 -j REJECT",
 )
 _ASKED = {
-    "disks": "lsblk --json --paths --output NAME,TYPE,TRAN,FSTYPE",
+    "disks": "lsblk --json --paths --output NAME,TYPE,TRAN,FSTYPE,MOUNTPOINT",
     "zfs": "zfs get -H -o name,value encryptionroot",
     "nft": "nft list ruleset",
     "iptables": "iptables-save",

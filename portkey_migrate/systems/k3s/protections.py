@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.systems.k3s.hardware import is_remote
 
-_DEVICES = "lsblk --json --paths --output NAME,TYPE,TRAN,FSTYPE"
+_DEVICES = "lsblk --json --paths --output NAME,TYPE,TRAN,FSTYPE,MOUNTPOINT"
 _DATASETS = "zfs get -H -o name,value encryptionroot"
 _NFT = "nft list ruleset"
 _IPTABLES = ("iptables-save", "ip6tables-save", "iptables-legacy-save", "ip6tables-legacy-save")
@@ -19,8 +19,15 @@ LINE = (
     f'if command -v "${{asked%% *}}" >/dev/null; then echo "{_MARK}$asked"; $asked 2>&1; printf \'\\n%s\\n\' $?; fi; done'
 )
 
-#: Tables and chains of Kubernetes, its network plugins, container engines, hypervisors and Tailscale, and of what guards only ssh.
-_OF_OTHERS = re.compile(r"(?i)kube|cni-|flannel|cilium|cali|docker|netavark|libvirt|lxd|incus|ts-|f2b-|sshguard")
+#: The chains that Kubernetes, its network plugins, Tailscale and the guards of ssh call from INPUT. They overwrite an owner's rules there.
+_CHAINS_OF_OTHERS = re.compile(
+    r"KUBE-(FIREWALL|PROXY-FIREWALL|(EXTERNAL-)?SERVICES|NODEPORTS|IPVS-FILTER|ROUTER-(INPUT|SERVICES))|(OLD_)?CILIUM_INPUT|cali-INPUT|ts-input"
+    r"|f2b-[\w.-]+|sshguard"
+)
+#: The tables of nftables that such programs, container engines and hypervisors create for themselves.
+_TABLES_OF_OTHERS = ("kube-proxy", "calico", "docker-bridges", "netavark", "libvirt_network", "lxd", "incus", "f2b-table", "sshguard")
+#: Where the kubelet has a CSI driver mount a volume.
+_OF_CSI = re.compile(r"/(plugins/kubernetes\.io/csi|volumes/kubernetes\.io~csi)/")
 _NOTES = re.compile(r'"(?!REJECT")(\\.|[^"\\])*"|/\*.*?\*/')
 _REFUSES = re.compile(r"(?i)(?<![\w-])(xt_)?(drop|reject)(?![\w-])")
 _LEADS_TO = re.compile(r"(?:jump|goto|-j|-g) ([\w.-]+)")
@@ -75,7 +82,7 @@ def _encrypted(sections: Mapping[str, _Section]) -> Found:
 def _opened_by_dm_crypt(devices: Sequence[Mapping[str, Any]]) -> Iterator[str]:
     """Talos has no swap, and a CSI driver encrypts its volumes there too."""
     for device in devices:
-        if device["type"] == "crypt" and device.get("fstype") != "swap" and "pvc-" not in device["name"]:
+        if device["type"] == "crypt" and device.get("fstype") != "swap" and not _OF_CSI.search(device.get("mountpoint") or ""):
             yield device["name"]
         yield from _opened_by_dm_crypt(device.get("children") or ())
 
@@ -95,7 +102,7 @@ class _Table:
         seen = set()
         while waiting:
             chain = waiting.pop()
-            if chain in seen or _OF_OTHERS.match(chain):
+            if chain in seen or _CHAINS_OF_OTHERS.fullmatch(chain):
                 continue
             seen.add(chain)
             for rule in (_NOTES.sub("", rule) for rule in self.rules[chain]):
@@ -113,7 +120,7 @@ def _firewall(sections: Mapping[str, _Section]) -> Found:
     for asked in (*_IPTABLES, _NFT):
         parse = _tables_of_nft if asked == _NFT else _tables_of_iptables
         for name, table in parse(sections[asked].text if asked in sections else ""):
-            if not _OF_OTHERS.match(name) and table.refuses_packets():
+            if name not in _TABLES_OF_OTHERS and table.refuses_packets():
                 names.append(_maker(name, table, "nftables" if asked == _NFT else "iptables"))
     replaced_by_nft = _IPTABLES[:2] if _NFT in sections else ()
     errors = (sections[asked].error for asked in (_NFT, *_IPTABLES) if asked in sections and asked not in replaced_by_nft)

@@ -2,12 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from ipaddress import ip_interface
+from ipaddress import ip_interface, ip_network
 
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware, Link
 from portkey_migrate.systems.talos import network
+from portkey_migrate.systems.talos.configuration import installer_of
 from portkey_migrate.systems.talos.documents import Document, documents_of
+from portkey_migrate.systems.talos.schematics import lacks_extension
+
+_TAILNET = ip_network("100.64.0.0/10")
 
 
 def missing(links: Sequence[Link], hardware: Hardware, address: str, node: Node, plan: Plan) -> list[Link]:
@@ -16,13 +20,14 @@ def missing(links: Sequence[Link], hardware: Hardware, address: str, node: Node,
     entries = [*_entries(documents, has_all_aliases=not network.is_patched(node, plan))]
     main = network.main_card(hardware, address)
     tags = {entry.get("vlanID") or entry.get("vlanId") for entry in entries}
-    services = tuple(str(document.get("name")) for document in documents if document.get("kind") == "ExtensionServiceConfig")
+    services = {document.get("name") for document in documents if document.get("kind") == "ExtensionServiceConfig"}
+    gets_tailscale = "tailscale" in services and not lacks_extension(plan, installer_of(node, plan).image, "siderolabs/tailscale")
     networks = _networks(entries, "addresses", "address") | _networks(entries, "routes", "destination") | _networks(entries, "routes", "network")
     clients = sum(bool(entry.get("dhcp") or (entry.get("kind") == "DHCPv4Config" and entry.get("name") != network.alias(0))) for entry in entries)
     leased = [link for link in links if link.leased and link != main and (not link.vlan or link.vlan in tags)]
 
     def is_there(link: Link) -> bool:
-        if link.kind and link.name.startswith(services):  # such as tailscale0
+        if gets_tailscale and _is_of_tailscale(link):
             return True
         if link.vlan and link.vlan not in tags:
             return False
@@ -34,6 +39,11 @@ def missing(links: Sequence[Link], hardware: Hardware, address: str, node: Node,
         return networks.issuperset(str(ip_interface(text).network) for text in needed)
 
     return [link for link in links if not is_there(link)]
+
+
+def _is_of_tailscale(link: Link) -> bool:
+    """Its extension creates the link, so no patch has its addresses."""
+    return (link.name, link.kind) == ("tailscale0", "tun") and any(ip_interface(own).ip in _TAILNET for own in link.addresses)
 
 
 def _entries(documents: Sequence[Document], *, has_all_aliases: bool) -> Iterator[Document]:

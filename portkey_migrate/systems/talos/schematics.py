@@ -96,6 +96,12 @@ def upload_of(plan: Plan, installer: str) -> str:
     return next((_upload(file) for file, document in _schematics(plan).items() if id_of(document) == _id_in(installer)), "")
 
 
+def lacks_extension(plan: Plan, installer: str, extension: str) -> bool:
+    """Whether a schematic beside the plan shows that the installer is built without this system extension."""
+    built_from = (document for document in _schematics(plan).values() if id_of(document) == _id_in(installer))
+    return any(extension not in Schematic.of(document).extensions for document in built_from)
+
+
 def overlays_by_id(plan: Plan) -> dict[str, str]:
     """The overlay of each schematic beside the plan; "" if it has none."""
     return {id_of(document): Schematic.of(document).overlay_name for document in _schematics(plan).values()}

@@ -1,5 +1,7 @@
 """Programs that run on a node outside K3s. `tests/e2e/areas/machines/test_other_programs.py` finds a real one."""
 
+import re
+
 import pytest
 
 from tests.support.manifests import ingress, manifest, website, workload
@@ -12,6 +14,7 @@ udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=90,fd=13
 tcp LISTEN 0 128 0.0.0.0:22 0.0.0.0:* users:(("sshd",pid=100,fd=3))
 tcp LISTEN 0 4096 *:6443 *:* users:(("k3s-server",pid=200,fd=14))
 tcp LISTEN 0 4096 *:9100 *:* users:(("node_exporter",pid=300,fd=3))
+udp UNCONN 0 0 0.0.0.0:45123 0.0.0.0:* users:(("rsyslogd",pid=350,fd=5))
 tcp LISTEN 0 4096 127.0.0.1:5432 0.0.0.0:* users:(("postgres",pid=400,fd=3))
 """
 OTHERS = """\
@@ -39,6 +42,7 @@ def planned(load):
             is_attic = has_programs and machine == "attic"
             answers = {
                 "-Htulpn": OF_K3S + OTHERS * is_attic,
+                "/etc/systemd/system/*": "k3s.service\n" + "grafana-server.service\nmeter.service\n" * is_attic,
                 "/cgroup": GROUPS,
                 "podman": CONTAINERS * is_attic,
                 "^nameserver": f"nameserver {resolver}",
@@ -62,11 +66,22 @@ def test_node_with_only_k3s_and_its_pods_passes(planned):
     assert results(planned(has_programs=False)) == []
 
 
-def test_programs_and_containers_are_named(planned):
-    [result] = results(planned(*route_to(3000, "192.0.2.200")))
-    assert result["verdict"] == "warn"
-    programs = "pihole-FTL (port 53), grafana (port 3000), the container homebridge (port 8581) and the container watchtower"
+def accept(home, result):
+    lines = re.findall(r"(?m)^- node/attic:other-program:\S+", result["fix"])
+    plan = home.read("phases/migration.yaml")
+    key = "\naccept-losses:"
+    (home.folder / "phases/migration.yaml").write_text((plan if key in plan else plan + key).replace(key, "\n".join([key, *lines])))
+    return [line.rpartition(":")[2] for line in lines]
+
+
+def test_programs_containers_and_services_block_until_each_is_accepted(planned):
+    home = planned(*route_to(3000, "192.0.2.200"))
+    [result] = results(home)
+    assert result["verdict"] == "block"
+    programs = "pihole-FTL (port 53), grafana (port 3000), the container homebridge (port 8581), meter.service and the container watchtower"
     assert f"attic also runs {programs}." in result["why"]
+    assert accept(home, result) == ["pihole-FTL", "grafana", "homebridge", "meter.service", "watchtower"]
+    assert results(home) == []
 
 
 @pytest.mark.parametrize("all_at_once", [False, True])
@@ -77,14 +92,14 @@ def test_route_to_a_program_blocks_until_it_is_accepted(planned, port, program, 
     [result] = results(home)
     assert result["verdict"] == "block"
     assert f"Service panel/gauges points to {program} on attic" in result["why"]
-    line = "- node/attic:other-program:panel/gauges"
-    assert line in result["fix"]
-    home.edit("phases/migration.yaml", "\naccept-losses:", f"\naccept-losses:\n{line}")
-    assert [result["verdict"] for result in results(home)] == ["warn"]
+    accepted = accept(home, result)
+    assert ("panel/gauges" in accepted, program.split()[-1] in accepted) == (True, False)
+    assert results(home) == []
 
 
-def test_service_that_leads_to_a_port_of_k3s_or_of_a_pod_does_not_block(planned):
-    assert [result["verdict"] for result in results(planned(*route_to(9100)))] == ["warn"]
+def test_service_that_leads_to_a_port_of_k3s_or_of_a_pod_is_not_named(planned):
+    [result] = results(planned(*route_to(9100)))
+    assert "panel/gauges" not in result["why"]
 
 
 @pytest.mark.parametrize(

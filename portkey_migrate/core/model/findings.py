@@ -100,7 +100,7 @@ FINDINGS: dict[str, Row] = {
     "backup-on-talos": Risk("a volume that had a backup on K3s, and has no current one on Talos when its old copy goes", "PVC"),
     "longhorn-replica": Risk("a Longhorn volume on Talos with one healthy replica and no backup when its old copy goes", "PVC"),
     "backup-before-conversion": Risk("an overdue VolSync backup when a node is converted", "PVC"),
-    "other-program": Loss("a program outside K3s on a node, to which a Service or a DNS setting points", "Service, ConfigMap, node or namespace"),
+    "other-program": Loss("a program or container outside K3s on a node", "program; or the Service, ConfigMap, node or namespace that uses it"),
     "pool-overlap": Risk("a load balancer pool that contains a VIP, or the IP address of a node, a gateway or a Service of K3s", "IP address"),
 }
 

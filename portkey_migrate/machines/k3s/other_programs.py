@@ -1,7 +1,7 @@
 """Names what runs on a node beside K3s, and finds the Services and DNS settings that lead there. Talos replaces the whole system of the node."""
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from itertools import chain
 from typing import NamedTuple
@@ -13,7 +13,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Node, value_at
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, ok, unknown
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.external import written_destinations
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
@@ -21,7 +21,7 @@ from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.machines.talos.installation import k3s_machines, of_each_machine
 from portkey_migrate.systems.k3s.hardware import read_name_servers
 from portkey_migrate.systems.k3s.hosts import hosts_of
-from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, Read, read_containers, read_listeners
+from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, Read, read_containers, read_listeners, read_own_units
 
 _DNS_PORT = 53
 _SHOWN = 12
@@ -30,10 +30,21 @@ _USUAL_PROGRAMS = re.compile(
     r"k3s.*|kube.*|containerd.*|sshd|dropbear|systemd.*|dhclient|dhcpcd|NetworkManager|wpa_supplicant|avahi-daemon|rpcbind|rpc\..*|chronyd|ntpd"
     r"|tailscaled"
 )
+#: The unit of K3s, and those that an owner replaces to change their options. Snap writes its units where an owner does.
+_USUAL_UNITS = re.compile(r"(k3s[\w-]*|containerd|cri-docker|docker|iscsid|multipathd|qemu-guest-agent|sshd?|tailscaled|snap\..*)\.service")
 _DHCP_PORTS = (67, 68, 546, 547)
 #: They hold the port of a container, which has a better name.
 _PROXIES = ("docker-proxy", "dockerd", "conmon", "rootlessport", "rootlesskit")
-_OF_THE_KERNEL = {2049: "the NFS server"}
+#: From here on, Linux gives ports to clients, whose UDP sockets look like those of servers.
+_FIRST_CLIENT_PORT = 32768
+
+
+class _Program(NamedTuple):
+    title: str
+    name: str  # in `accept-losses`
+
+
+_OF_THE_KERNEL = {2049: _Program("the NFS server", "nfs")}
 
 
 class _Way(NamedTuple):
@@ -51,31 +62,38 @@ class _Way(NamedTuple):
 )
 @of_each_machine
 def no_program_is_lost_with_the_node(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """No Service and no DNS setting points to a program that runs on the node outside K3s. It names all such programs and containers."""
+    """No container, listening program or systemd service of your own runs on the node outside K3s."""
     read = _reader(context, node, address)
     addresses = {address, *(own.partition("/")[0] for own in chain.from_iterable(link.addresses for link in hardware.links))}
     try:
         containers = read_containers(read)
         listeners = read_listeners(read)
+        units = read_own_units(read)
     except Blocked as error:
         yield unknown(f"the programs of {node.name} are not known, because {error.what}", error.advice)
         return
-    programs = {listener.port: name for listener in listeners if (name := _name_of(listener, address))}
+    outside = {listener: program for listener in listeners if (program := _program_of(listener, address))}
+    programs = {listener.port: program for listener, program in outside.items()}
+    without_port = _silent_units(units, [*outside])
     for container in containers:
-        programs |= dict.fromkeys(container.ports, f"the container {container.name}")
+        program = _Program(f"the container {container.name}", container.name)
+        programs |= dict.fromkeys(container.ports, program)
+        without_port += [] if container.ports else [program]
 
-    for way in _ways(context, {*addresses, node.name}, programs):
-        what = f"{way.title} points to {programs[way.port]} on {node.name}, which stops when that node gets Talos"
+    ways = [*_ways(context, {*addresses, node.name}, programs)]
+    for way in ways:
+        what = f"{way.title} points to {programs[way.port].title} on {node.name}, which stops when that node gets Talos"
         fix = "run that program on another computer or as an app, and enter its new address there"
         yield report(context, "other-program", [way.name], what, fix, subject=f"node/{node.name}")
 
-    ports = grouped((name, str(port)) for port, name in sorted(programs.items()))
-    names = [f"{name} (port {listed(own, 2)})" for name, own in ports.items()]
-    names += [f"the container {container.name}" for container in containers if not container.ports]
-    if names:
-        what = f"{node.name} also runs {listed(names, _SHOWN)}. Talos will not run {'it' if len(names) == 1 else 'them'}"
-        yield warn(what, "move what you still need to another computer, with its data", **{FOR_THE_QUESTION: f"{what}."})
-    else:
+    reported = {programs[way.port] for way in ways}
+    ports = grouped((program, str(port)) for port, program in sorted(programs.items()) if program not in reported)
+    rest = [*(program._replace(title=f"{program.title} (port {listed(own, 2)})") for program, own in ports.items()), *without_port]
+    if rest:
+        what = f"{node.name} also runs {listed([program.title for program in rest], _SHOWN)}. Talos will not run {'them' if rest[1:] else 'it'}"
+        fix = "move what you still need to another computer, with its data, and stop it on the node"
+        yield report(context, "other-program", [program.name for program in rest], what, fix, subject=f"node/{node.name}")
+    elif not ways:
         yield ok(f"only K3s serves anything on {node.name}")
 
 
@@ -83,13 +101,22 @@ def _reader(context: Context, node: Node, address: str) -> Read:
     return partial(hosts_of(context).output, f"{node.name}@{address}")
 
 
-def _name_of(listener: Listener, address: str) -> str:
-    """The name of a program outside K3s that other computers can reach; "" for any other listener."""
+def _program_of(listener: Listener, address: str) -> _Program | None:
+    """The program outside K3s that other computers can reach at this port; None for any other listener."""
+    is_client = listener.protocol == "udp" and listener.port >= _FIRST_CLIENT_PORT
     is_reachable = listener.address in (*ANY_ADDRESS, address) and listener.link != "lo" and listener.port not in _DHCP_PORTS
     is_of_k3s = re.search(r"kubepods|/k3s[\w-]*\.service", listener.control_groups)
-    if not is_reachable or is_of_k3s or _USUAL_PROGRAMS.fullmatch(listener.program):
-        return ""
-    return "a container" if listener.program in _PROXIES else listener.program or _OF_THE_KERNEL.get(listener.port, "")
+    if not is_reachable or is_client or is_of_k3s or _USUAL_PROGRAMS.fullmatch(listener.program):
+        return None
+    if not listener.program:
+        return _OF_THE_KERNEL.get(listener.port)
+    return _Program("a container" if listener.program in _PROXIES else listener.program, listener.program)
+
+
+def _silent_units(units: Sequence[str], named: Sequence[Listener]) -> list[_Program]:
+    """The owner's services that no port has shown. `named`: the listeners that are reported."""
+    own = (unit for unit in units if not _USUAL_UNITS.fullmatch(unit))
+    return [_Program(unit, unit) for unit in own if not any(f"/{unit}" in listener.control_groups for listener in named)]
 
 
 def _ways(context: Context, names: Collection[str], ports: Collection[int]) -> Iterator[_Way]:

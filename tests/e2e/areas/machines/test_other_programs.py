@@ -34,8 +34,8 @@ def test_program_beside_k3s_is_named_and_a_service_that_leads_there_blocks(home,
 
     machine.start("files", ["rclone", "serve", "http", "--config=", f"--addr=:{PORT}", machine.folder / "host/boot"])
     wait_for("the server", lambda: socket.create_connection((machine.address, PORT)).close() or True)
-    warning = result(home)
-    assert (warning["verdict"], f"{machine.name} also runs rclone (port {PORT})" in warning["why"]) == ("warn", True)
+    alone = result(home)
+    assert (alone["verdict"], f"{machine.name} also runs rclone (port {PORT})" in alone["why"]) == ("block", True)
 
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "files"}, "spec": {"ports": [{"port": PORT}]}}
     subsets = [{"addresses": [{"ip": machine.address}], "ports": [{"port": PORT}]}]
@@ -45,4 +45,4 @@ def test_program_beside_k3s_is_named_and_a_service_that_leads_there_blocks(home,
     refusal = result(home)
     assert (refusal["verdict"], "Service notes/files points to rclone" in refusal["why"]) == ("block", True)
     assert home.accept_losses(refusal["fix"]) == [f"node/{machine.name}:other-program"]
-    assert result(home)["verdict"] == "warn"
+    assert result(home)["verdict"] == "ok"

@@ -20,16 +20,19 @@ from typing import NamedTuple
 from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
 from portkey_migrate.apps.pods.placeholder_pods import NODES_WITH_IMAGES, Spec
 from portkey_migrate.apps.workloads.placeholders import LASTING, EndPlaceholder, MakePlaceholder, has_its_images, problem_of, waiting
-from portkey_migrate.core.cluster.context import Context, is_node_ready
+from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
 from portkey_migrate.core.cluster.local_images import keeps_old_build, own_template, with_own_template
 from portkey_migrate.core.cluster.names import ARGOCD, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of, pod_spec
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Member, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.inspection.workloads.images import digest, digests_of, has_data, short_reference
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 DIGESTS = "digests"  # a value of a result: by workload, what `running_tags` has returned
 _TAG = "pulled_tag"  # a value of the result of `PullTag`
@@ -152,7 +155,10 @@ def _pod_of(step: PullTag | EndTagPull) -> Ref:
 
 
 class PullTag(MakePlaceholder):
-    """Lets one node of K3s pull a tag again, with the logins of a workload. A failure stops no rollback."""
+    """Lets one node of K3s pull a tag again, with the logins of a workload.
+
+    A failure stops a rollback only while Talos serves, and only if the workload cannot keep the digest.
+    """
 
     kind = "pull-tag"
     name_format = "{kind}:{node}/{tag}"
@@ -175,16 +181,34 @@ class PullTag(MakePlaceholder):
     def verify(self, change: Change, context: Context) -> CheckResult:
         pod = next((pod for pod in context.list(self.side, "Pod", self.namespace) if pod["metadata"]["name"] == change.ref.name), None)
         if pod is None:
-            return self._failure(self._admitted_pod(context)[1] or f"Pod {change.ref.name} was deleted")
+            return self._failure(context, self._admitted_pod(context)[1] or f"Pod {change.ref.name} was deleted")
         if has_its_images(pod):
             return ok(f"node {self.node} has pulled {self.tag}", **{_TAG: self.tag})
         problem = problem_of(pod, change.ref, context)
         text = f"Pod {change.ref.name}: {problem or f'the pull of {self.tag} has not finished'}"
         is_over = context.seconds_since(f"began:{self.name}") > (LASTING if problem or context.migration.is_down() else LONGEST_PULL)
-        return self._failure(text) if is_over else waiting(change.ref, text)
+        if not is_over:
+            return waiting(change.ref, text)
+        delete = KUBECTL.line(context, self.side, self.namespace, "delete", "pod", change.ref.name)
+        return self._failure(context, text, Fix("let K3s reach the registry, then", delete))
 
-    def _failure(self, why: str) -> CheckResult:
-        return warn(f"node {self.node} keeps its older image for {self.tag}: {why}", **{_TAG: self.tag})
+    def _failure(self, context: Context, why: str, *repeat: Fix) -> CheckResult:
+        what = f"node {self.node} keeps its older image for {self.tag}: {why}"
+        builds = newer_builds(context, "target") if _runs_on_talos(context) else []
+        for build in builds:
+            if build.tag == self.tag and not _keeps_digest(context, build):
+                pin = Fix(f"if K3s cannot pull the tag, {_remedy(context, build)} before you accept this")
+                harm = f"{what}. K3s would start that image on the newer data"
+                return report(context, "older-build", [self.tag], harm, [*repeat, pin], **{_TAG: self.tag})
+        return warn(what, **{_TAG: self.tag})
+
+
+def _runs_on_talos(context: Context) -> bool:
+    """Whether a rollback can wait without holding the app down. A CronJob has no Pod between its runs."""
+    if "target" not in context.identity or context.migration.is_down():
+        return False
+    members = [member for member in inventory_of(context).members if member.replicas]
+    return all(any(map(is_ready, context.pods(member.ref("target")))) for member in members)
 
 
 class EndTagPull(EndPlaceholder):

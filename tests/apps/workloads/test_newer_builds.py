@@ -7,9 +7,11 @@ import pytest
 
 from portkey_migrate.apps.workloads.newer_builds import PullTag, forecast, is_unprotected, newer_builds, pulls_of_tags, what_stays
 from portkey_migrate.core.cluster.local_images import local_template, own_template, replacements
-from portkey_migrate.core.model import AppInventory, Member, Volume
+from portkey_migrate.core.model import AppInventory, Change, Member, Volume
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import ok, warn
+from tests.support.accepting import accepting
+from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest, workload
 from tests.support.two_clusters import TwoClusters
 
@@ -103,3 +105,25 @@ def test_end_of_a_rollback_warns_unless_each_node_has_pulled_the_tag(pulls, warn
     context = moved(in_pod=f"{TAG}@{NEW}", side="source")
     context.results |= {f"pull-{n}": result("", pulled_tag=TAG) for n, result in enumerate(pulls)}
     assert (f"set on K3s `image: {TAG}@{NEW}`" if warns else "has pulled that tag again") in what_stays(context, KEY)
+
+
+@pytest.mark.parametrize(("deployed_by", "is_ready", "verdict"), [(FLUX, True, "block"), (FLUX, False, "warn"), ((), True, "warn")])
+def test_failed_pull_stops_a_rollback_while_talos_serves_unless_the_digest_stays(deployed_by, is_ready, verdict):
+    context = replace(moved(deployed_by=deployed_by), clock=FakeClock(), rolling_back=True)
+    context.migration.is_down = lambda: False
+    context.systems["target"].objects["Pod", "wiki", "wiki-0"]["status"]["conditions"] = [{"type": "Ready", "status": str(is_ready)}]
+    step = PullTag("source", "again", *KEY, 0, TAG, "ran-it")
+    ref = step.ref(context)
+    failed = {"name": "main", "state": {"waiting": {"reason": "ImagePullBackOff", "message": "too many requests"}}}
+    spec = {"nodeName": "ran-it", "containers": [{"name": "main", "command": ["/pull_only"]}]}
+    pod = manifest(f"Pod/wiki/{ref.name}", spec, status={"containerStatuses": [failed]})
+    pod["metadata"]["uid"] = "1"
+    context.systems["source"].put(pod)
+    change = Change(ref, None, {})
+    assert step.verify(change, context).verdict == "not-yet"
+    context.clock.sleep(30)
+    result = step.verify(change, context)
+    assert result.verdict == verdict
+    if verdict == "block":
+        assert f"commit `image: {TAG}@{NEW}`" in result.fix
+        assert step.verify(change, replace(context, plan=accepting(context.plan, result.fixes[-1].to_copy))).verdict == "warn"

@@ -23,7 +23,8 @@ class Risk(Row):
 
 
 FINDINGS: dict[str, Row] = {
-    "trial": Risk("a trial that has failed or is inconclusive", ""),
+    "trial": Risk("a trial that has failed, is inconclusive or has broken off", ""),
+    "untried": Risk("a Pod that `migrate` lacks the permissions to test before the downtime", "workload"),
     "pod-addresses": Risk("Pods that have saved each other's IP addresses, if no trial shows that they find each other again", "workload"),
     "runs-twice": Risk("a program that must not run twice, in an app with `method: stateless`", ""),
     "acls": Risk("ACLs that the volume on Talos cannot store", "PVC"),
@@ -37,6 +38,7 @@ FINDINGS: dict[str, Row] = {
     "udp-calls": Loss("UDP between two apps while they run on different clusters", "caller and Service"),
     "own-connection": Loss("a DNS name or a VPN that the move itself may need, and that goes down with the app", "host, or `vpn`"),
     "backup-repository": Loss("the backup repository of Talos, which the next `helm upgrade` replaces", "ReplicationSource"),
+    "api-extensions": Loss("a webhook or an APIService that K3s still calls after the app has stopped", "webhook, APIService or CRD"),
     "host-ports": Loss("the ports that the app opens on its K3s node", "workload"),
     "client-address": Loss("the IP addresses of clients that still use a K3s IP address", "Service"),
     "cluster-ip": Loss("a cluster IP that the app names", "Service"),
@@ -58,7 +60,7 @@ FINDINGS: dict[str, Row] = {
     "encrypted-traffic": Loss("WireGuard or IPsec between the nodes", ""),
     "tunnels": Loss("a node's tunnel, such as WireGuard or Tailscale", "link"),
     "links": Loss("the networks and routes of a node's link, which your patches do not give to Talos", "link"),
-    "images": Loss("an image that no registry was shown to have for Talos, in an all-at-once migration", "image"),
+    "images": Loss("an image that no registry was shown to have, although a start in the downtime pulls it", "image"),
     "addresses": Loss("a Service's IP address that Talos does not get in an all-at-once migration", "Service"),
     "custom-dns": Loss("the DNS names that `coredns-custom` gives to Pods", ""),
     "evening-names": Loss("a DNS name that an all-at-once migration needs while your LAN's DNS server is down", "host"),
@@ -90,7 +92,7 @@ FINDINGS: dict[str, Row] = {
     "undefined-kinds": Risk("a kind in a chart that no earlier task is known to define", "kind"),
     "token-reviews": Loss("logins with the token of a ServiceAccount, while the two apps run on different clusters", "the other app or store"),
     "other-build": Loss("the image digest, if the node to which a volume moves has another one under the same tag", "image"),
-    "older-build": Risk("a different image digest on the node to which a volume returns", "image"),
+    "older-build": Risk("a different image digest on the node to which a volume or an app returns", "image"),
     "path-pattern": Loss("the directory name by which a PVC that is created again finds its data, if it goes to another node", "PVC"),
     "pull-without-dns": Risk("a DNS server that pulls its image at each start, if its volume goes to another node", "workload"),
     "node-port-range": Loss("a `hostPort`, or a port of a Service at a node's IP address, that Cilium reserves for node ports", "port"),

@@ -4,7 +4,7 @@
 |---|---|---|
 | none, interrupted, refused, or no longer current | a trial runs | a trial runs |
 | passed | the move goes on | the move goes on |
-| inconclusive | the operator has to type a confirmation | the move goes on |
+| inconclusive, or it has just broken off | the operator has to type a confirmation | the move goes on |
 | failed | a trial runs, because the app may be repaired | the move goes on |
 
 What follows depends on the latest verdict. So a trial that cannot run does not undo one that has failed, or was inconclusive.
@@ -26,30 +26,33 @@ from portkey_migrate.moves.questions.trial_statements import accepts_failure, fa
 from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.trial.recipe import Afterwards
 from portkey_migrate.moves.trial.volumes import CopyForTrial
-from portkey_migrate.moves.trial_runs.trial_run import Judged, TrialRun
+from portkey_migrate.moves.trial_runs.trial_run import BrokenOff, Judged, TrialRun
 
 #: The data of an app and the nodes of Talos change, and no check shows whether that matters for its start.
 _CURRENT_FOR = timedelta(hours=1)
 
 
 def try_before_downtime(run: TrialRun, app: App, context_of_checks: Context) -> None:
-    """Raises an error if the trial has failed or is inconclusive, and the operator does not accept that."""
+    """Raises an error if the trial has failed, is inconclusive or has broken off, and the operator does not accept that."""
     journal = run.subjects.journal
     trial = journal.latest_trials().get(run.app)
     logs: Sequence[LogExcerpt] = ()
+    has_broken_off = False
     if trial is None or not _is_current(run, trial) or _unaccepted_failure(run, app, trial):
         ended = run.run(_copy_limit(run, trial), Afterwards.STOPPED, context_of_checks)
         logs = ended.logs if isinstance(ended, Judged) else ()
+        has_broken_off = isinstance(ended, BrokenOff)
         trial = journal.latest_trials()[run.app]
     if failure := _unaccepted_failure(run, app, trial):
         raise _refusal(run, app, failure, trial.obstacle, logs)
     run.execution.say({"event": "note", "text": _note(run.app, trial)})
     if trial.result is None or trial.result.outcome == INCONCLUSIVE or trial.result.lacked_mounts:
         _look_for_saved_addresses(run, context_of_checks)
-    if trial.last_verdict is not None and trial.last_verdict.result.outcome == INCONCLUSIVE and not accepts_failure(run.subjects.plan, app):
+    is_inconclusive = trial.last_verdict is not None and trial.last_verdict.result.outcome == INCONCLUSIVE
+    if (is_inconclusive or has_broken_off) and not accepts_failure(run.subjects.plan, app):
         question = (
             f"No trial has shown that {app.name} can start again. If the cause is in the app, it will stay down on both clusters. "
-            "If it only lacks what a trial is cut off from, it will start. Move it anyway?"
+            f"{'If it only lacks what a trial is cut off from, it will start. ' if is_inconclusive else ''}Move it anyway?"
         )
         ask(run.subjects, question, f"{run.move} -y", typed=True, otherwise=f"migrate try {arguments(run.app)} --keep")
 

@@ -31,6 +31,14 @@ class Judged(NamedTuple):
     logs: Sequence[LogExcerpt]  # of an app that did not work
 
 
+class _NotPermitted(Blocked):
+    """The role of `migrate` lacks a permission for a trial."""
+
+
+class BrokenOff(Refused):
+    """A trial has ended without a verdict, although the app and the cluster allow one."""
+
+
 @dataclass
 class TrialRun:
     """A run never continues an earlier one, whose copy of the data would be out of date."""
@@ -87,8 +95,10 @@ class TrialRun:
         self.subjects.journal.add_subject(Subject("task", self.task.partition("/")[2], "todo", 0, TRIAL, position=-1))
         try:
             draft = read_draft(self._context_for_a_trial(context_of_checks), namespace_of(self.app), limit)
+        except _NotPermitted as error:
+            return self._record_refusal(error, error.safe, BrokenOff)
         except Blocked as error:
-            return self._record_refusal(error, error.safe)
+            return self._record_refusal(error, error.safe, Refused)
         task = self.subjects.find(self.task)
         lifecycle = self.subjects.full_lifecycle(task)
         start = StartTrial(lifecycle, task, "done", self.execution, _raise, "done", draft, asks=self.is_requested, afterwards=afterwards)
@@ -98,7 +108,7 @@ class TrialRun:
             raise
         except STEP_FAILURES as error:
             self.remove(self.app)
-            return self._record_refusal(error, self.state_afterwards)
+            return self._record_refusal(error, self.state_afterwards, BrokenOff)
         if declined is not None:
             raise declined
         result = TrialResult(**start.context.results[JUDGING_STEP].values)
@@ -116,15 +126,16 @@ class TrialRun:
         if not self.is_requested and self.side == "target" and policy_enforcer(context, "target") == "":
             raise Blocked("nothing on Talos is known to enforce NetworkPolicies, which cut a trial off")
         if lacking := [*map(str, not_granted(context, FOR_TRIAL if self.side == "target" else FOR_TRIAL_ON_K3S))]:
-            raise Blocked(f"missing permissions: {listed(lacking)}", why=f"{APPLY_ROLES}, with their rules for `migrate try`", hint="migrate roles")
+            remedy = f"{APPLY_ROLES}, with their rules for `migrate try`"
+            raise _NotPermitted(f"missing permissions: {listed(lacking)}", why=remedy, hint="migrate roles")
         return context
 
-    def _record_refusal(self, error: MigrateError, safe: str) -> Refused:
+    def _record_refusal(self, error: MigrateError, safe: str, refusal: type[Refused]) -> Refused:
         reason = error.result.message if error.result is not None else error.what
         task = self.subjects.find(self.task)
         RefuseTrial(self.subjects.full_lifecycle(task), task, "done", self.execution, _raise, "done", reason).fire()
         hint = error.hint or Hint(self.move, "moves it without a trial")
-        return Refused(f"{self.app} cannot be tried: {reason}", why=error.why, safe=safe, hint=hint)
+        return refusal(f"{self.app} cannot be tried: {reason}", why=error.why, safe=safe, hint=hint)
 
 
 def _raise(_transition: Transition, _task: Subject, error: MigrateError) -> NoReturn:

@@ -90,11 +90,24 @@ def decline_the_move(harness):
         ("no-room", "not-tried", "Its trial on Talos was skipped: Talos has no capacity."),
     ],
 )
-def test_app_moves_with_one_question_that_repeats_a_doubtful_result(harness, questions, ends, end, result, sentence):
+def test_question_of_the_move_repeats_a_doubtful_result(harness, questions, ends, end, result, sentence):
     ends.append(end)
     outcome = harness.run(MOVE)
     assert (outcome.state, outcome.details["trial"]["result"]) == ("protected", result)
     assert questions == [f"Go? {sentence}".strip()]
+
+
+@pytest.mark.parametrize(("obstacle", "state"), [("no-room", "prepared"), ("role", "prepared"), ("no-enforcer", "protected")])
+def test_trial_without_a_verdict_needs_more_than_yes_unless_none_is_possible(harness, ends, monkeypatch, obstacle, state):
+    monkeypatch.setattr(ConfirmingOperator, "can_answer", lambda *_, severe, **__: not severe)
+    if obstacle == "role":
+        monkeypatch.setattr(trial_run, "not_granted", lambda *_: ["create Pod"])
+    elif obstacle == "no-enforcer":
+        monkeypatch.setattr(trial_run, "policy_enforcer", lambda *_: "")
+    else:
+        ends.append(obstacle)
+    harness.run(MOVE)
+    assert harness.state() == state
 
 
 def test_inconclusive_trial_needs_more_than_yes(harness, questions, ends, monkeypatch):

@@ -186,7 +186,8 @@ def test_trial_leaves_the_reserve_of_talos_and_the_app_moves_without_it(case, sm
     assert re.search(r"node cellar has \d+ MiB free on the disk of its volumes", case.migrate("try app notes -y", status=3))
 
     small_disk.resize(60)
-    assert case.json("advance app notes -y")["trial"]["result"] == "not-tried"
+    assert "--confirm home" in case.migrate("advance app notes -y", status=2)
+    assert case.json("advance app notes -y --confirm home")["trial"]["result"] == "not-tried"
     assert case.served_by("http://notes.home.arpa/") == "cellar"
 
 

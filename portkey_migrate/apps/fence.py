@@ -214,7 +214,7 @@ class MakeFencePolicy(_OfPolicy):
     kind = "fence-policy"
     verbs = ("get", "create", "patch", "delete")
 
-    def desired(self, observed: Observation, context: Context) -> Fields:
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:

@@ -18,6 +18,7 @@ from portkey_migrate.apps.gitops.flux import checks as flux_checks
 from portkey_migrate.apps.gitops.flux import node_folders as flux_folders
 from portkey_migrate.apps.gitops.flux import root as flux_root
 from portkey_migrate.apps.gitops.flux import steps as flux_steps
+from portkey_migrate.apps.gitops.pins import digest_fence
 from portkey_migrate.apps.gitops.pins import restart as pins_restart
 from portkey_migrate.apps.gitops.pins import tags as pins_tags
 from portkey_migrate.apps.local_time import check as local_time_check
@@ -83,7 +84,7 @@ from portkey_migrate.machines.talos import disks as talos_disks
 from portkey_migrate.machines.talos import installation as talos_installation
 from portkey_migrate.machines.talos import options as talos_options
 from portkey_migrate.machines.talos import steps as talos_steps
-from portkey_migrate.moves.checks import mixed_machines, permissions, prerequisites, whole_plan
+from portkey_migrate.moves.checks import mixed_machines, permissions, prerequisites, restarts, whole_plan
 from portkey_migrate.moves.checks import rollback as rollback_checks
 from portkey_migrate.moves.evening import dry_runs, image_sources, pulls
 from portkey_migrate.moves.recipes import adopted, leftovers
@@ -116,7 +117,7 @@ MODULES = (
     charts_check, passwords, flux_folders, ownership, give_to_helm, platform_checks, platform_steps,
     next_pods,
     start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
-    pins_restart, pins_tags, finished_jobs,
+    digest_fence, pins_restart, pins_tags, finished_jobs,
     # traffic
     at_commit,
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
@@ -135,7 +136,7 @@ MODULES = (
     talos_checks, corrections, talos_disks, talos_installation, talos_options, protections, reachability, talos_steps,
     # moves
     dry_runs, image_sources, pulls, mixed_machines,
-    leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks, trial_exports, trial_steps, trial_volumes,
+    leftovers, permissions, prerequisites, restarts, whole_plan, adopted, rollback_checks, trial_exports, trial_steps, trial_volumes,
 )  # fmt: skip
 
 

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import astuple, replace
 
 from portkey_migrate.apps.gitops import platforms
+from portkey_migrate.apps.gitops.pins.digest_fence import fence_digests
 from portkey_migrate.apps.gitops.pins.restart import DeleteFailedPod, PinImagesBack, RestoreStrategy, UnpinImages
 from portkey_migrate.apps.gitops.pins.tags import resolve_tags
 from portkey_migrate.apps.workloads.admission import starting_members
@@ -16,6 +17,7 @@ from portkey_migrate.core.cluster.names import ARGOCD, FLUX
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, is_off
 from portkey_migrate.core.items import Check, Confirm, Item, undo
 from portkey_migrate.core.model import AppInventory, Member, Side
+from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.workloads.images import has_data
 
@@ -102,7 +104,8 @@ def watched(inventory: AppInventory, commit: Sequence[Item], *, stops: bool = Tr
     if inventory.installed or not inventory.members or not target.gitops.resume(inventory):
         return [*commit]
     members = _pinned_until_commit(inventory)
-    restart = [_announce_restart(members, target.gitops.name), *_look_at_tags(members), *_restart(members, recreates=stops)] if members else []
+    before = [Check("restart-deletes-no-data"), _announce_restart(members, target.gitops.name), *_look_at_tags(members)]
+    restart = [*before, *_restart(members, recreates=stops), *_fence_digests(inventory)] if members else []
     # Only an Application that Argo CD can render shows which workloads differ from Git.
     renders = [Check("target-gitops-is-paused")] if members and target.gitops.name == ARGOCD else []
     return [Check("app-works-before-the-commit"), *renders, *restart, *commit, Check("app-works-with-gitops")]
@@ -117,8 +120,14 @@ def _announce_restart(members: Sequence[Member], engine: str) -> Confirm:
 
 
 def remove_placeholders_of_commit(inventory: AppInventory) -> list[Item]:
-    """For a rollback after a commit that was interrupted."""
-    return undo(resolve_tags(_pinned_until_commit(inventory)))
+    """For a rollback after a commit, also one that was interrupted."""
+    return undo([*resolve_tags(_pinned_until_commit(inventory)), *_fence_digests(inventory)])
+
+
+def _fence_digests(inventory: AppInventory) -> list[Step]:
+    """Argo CD shows what it would apply, and Flux does not."""
+    _, target = platforms.clusters_of(inventory.platforms)
+    return fence_digests(inventory, _pinned_until_commit(inventory)) if target.gitops.name == FLUX else []
 
 
 def _look_at_tags(members: Sequence[Member]) -> list[Item]:

@@ -12,11 +12,12 @@ from portkey_migrate.core.items import Question
 from portkey_migrate.core.model import Inventory
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
-from portkey_migrate.data.pod_files.check import look_into_pods, no_data_ends_with_a_pod
+from portkey_migrate.data.pod_files.check import no_data_ends_with_a_pod
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.moves import kinds, registry
+from portkey_migrate.moves.checks.restarts import look_into_pods_on_talos
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
 from portkey_migrate.moves.questions.questions import ask, downtimes_of, refuse_without_operator
 from portkey_migrate.moves.recorded import stored_items
@@ -100,7 +101,7 @@ class _Back(Model):
         if outages.is_down(self.subjects.journal.transitions(self.subject.id)):  # the Pods are new, and their users wait
             return
         try:
-            result = look_into_pods(context, "target")
+            result = look_into_pods_on_talos(context)
         except Unreachable as error:
             if error.is_outage:
                 raise

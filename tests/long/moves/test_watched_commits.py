@@ -9,11 +9,15 @@ from pathlib import Path
 import pytest
 import yaml
 
+from portkey_migrate.apps.gitops.pins.in_git import DIGESTS_IN_GIT
 from portkey_migrate.lab import copies
+from portkey_migrate.lab.commands import in_containers
 from portkey_migrate.lab.controllers.kubelet import Kubelets
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios import catalog
 from portkey_migrate.lab.scenarios.changes import commit_change, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
+from portkey_migrate.systems.kube.api import Kube
 from tests.long.moves.owner import TALOS, owner_of
 from tests.support.lab_operator import LabOperator, lab_operator
 
@@ -103,6 +107,55 @@ def test_moved_tag_is_refused_and_an_unmoved_one_restarts_with_one_writer(tmp_pa
 
         assert (photos.images(), photos.strategy(), photos.is_suspended()) == ([TAG], "RollingUpdate", False)
         assert photos.second_writers() == []
+
+
+def test_restart_is_refused_until_the_plan_leaves_the_data_of_its_pod_behind(tmp_path, monkeypatch):
+    act = in_containers.act
+
+    def with_a_database(world, cluster, pod, container, action):
+        if (cluster, action) == ("target", "list_files"):
+            return {"stdout": "file 8192 4000000000 /srv/albums/albums.sqlite\nlisted\n"}
+        return act(world, cluster, pod, container, action)
+
+    monkeypatch.setattr(in_containers, "act", with_a_database)
+    with after_its_soak(tmp_path, monkeypatch) as photos:
+        pods = photos.on_talos("Pod")
+
+        said = photos.migrate("advance app photos -y", status=3)
+
+        assert "would be lost with its Pod: photos/photos:/srv/albums" in said
+        assert f"image: {PINNED}" in said
+        assert photos.on_talos("Pod") == pods
+
+        with (photos.operator.home / "phases/migration.yaml").open("a") as plan:
+            plan.write("leave-behind: {pod-files: [photos/photos:/srv/albums]}\n")
+        photos.migrate("advance app photos -y")
+        assert photos.images() == [TAG]
+
+
+@pytest.mark.parametrize("is_annotated", [True, False])
+def test_only_an_annotated_workload_gets_a_policy_for_its_digests_and_a_rollback_removes_it(tmp_path, monkeypatch, is_annotated):
+    """The lab applies admission policies only to Pods."""
+
+    @scenario(after="protected")
+    def owner_annotates(world, app):
+        """The workload has the annotation of the remedy."""
+        world.store.patch("target", "Deployment", app, app, {"metadata": {"annotations": {DIGESTS_IN_GIT: "true"}}}, INITIAL_WRITER)
+
+    def policies():
+        kinds = ("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding")
+        return [found for kind in kinds for found in photos.on_talos(kind, "") if ".digests." in found["metadata"]["name"]]
+
+    monkeypatch.setitem(catalog.registry(), owner_annotates.name, owner_annotates)
+    monkeypatch.setattr(Kube, "refusal_of_patch", lambda _kube, _ref, patch, **_: "denied" if f"'{TAG}'" in str(patch) else "")
+    with after_its_soak(tmp_path, monkeypatch) as photos:
+        if is_annotated:
+            photos.operator.lab.ask("scenario", name="owner-annotates", app="photos")
+        photos.migrate("advance app photos -y")
+        assert len(policies()) == 2 * is_annotated
+
+        photos.migrate("rollback app photos -y --confirm home")
+        assert policies() == []
 
 
 def test_app_that_is_not_ready_with_its_tag_runs_pinned_again_and_can_roll_back(tmp_path, monkeypatch):

@@ -29,10 +29,15 @@ def member_at(context: Context, workload: Ref) -> Member:
     return next(member for member in inventory_of(context).members if member.ref(workload.system) == workload)
 
 
+def pins_of(member: Member, workload: Object) -> list[str]:
+    """The images to which a move has added their digests."""
+    return sorted(image for image in images_of(pod_spec(member.kind, workload)) if digest(image) and tag_of(image) in member.tagged_images)
+
+
 def pins_to_remove(context: Context, member: Member) -> list[str]:
     """The images of a workload on Talos, each as `TAG@DIGEST`, from which GitOps would take the digest."""
     workload = context.get(member.ref("target")).object or {}
-    pins = sorted(image for image in images_of(pod_spec(member.kind, workload)) if digest(image) and tag_of(image) in member.tagged_images)
+    pins = pins_of(member, workload)
     if not pins:
         return []
     if context.uses("target", ARGOCD):
@@ -60,9 +65,12 @@ def differs_from_git(context: Context, workload: Ref) -> bool:
 
 def _original(context: Context, member: Member) -> Object | None:
     """The workload on K3s, which has the labels of its deployer."""
-    with suppress(Unreachable):
+    try:
         return context.get(member.ref("source")).object
-    return None
+    except Unreachable as error:
+        if error.is_outage:
+            raise
+        return None
 
 
 def _spec_on_talos(context: Context, deployer: ObjectKey | None) -> Object:

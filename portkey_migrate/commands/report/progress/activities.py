@@ -131,7 +131,7 @@ _STEPS = (
     ("", "", "keep-connections standby-policy export-policy admit-clients settle select-only-app await-traefik lead-back end-lead-back"),
     ("", "", "count-connections"),
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
-    ("", "", "host-path-policy host-path-binding"),
+    ("", "", "host-path-policy host-path-binding digest-policy digest-binding"),
     ("", "", "record-managers return-fields return-carried-fields return-gateway-definition platform-definition-fields"),
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images pin-images-again restore-strategy local-images own-images"),
     ("", "", "select-usb-node"),

@@ -97,6 +97,12 @@ def test_backup_on_talos_keeps_its_own_repository_when_flux_resumes(case):
 # ---- the commit ----
 
 
+SIDECAR = """\
+      containers:
+      - {name: shell, image: "busybox:1", command: [sh, -c, 'trap exit TERM; sleep 86400 & wait']}
+"""
+
+
 def rolling(app):
     """`notes.yaml` for another app with its own tag, and with the strategy that Kubernetes gives by default."""
     return NOTES.replace("  strategy: {type: Recreate}\n", "").replace("notes:1", f"web:{app}").replace("notes", app)
@@ -185,14 +191,38 @@ def test_commit_is_refused_while_the_tag_has_moved(case):
         assert "tags-have-not-moved: the commit would upgrade Deployment scroll" in said
         assert not is_applied(case.target, "scroll")
 
+        case.target.kubectl(*shlex.split(re.search(r"-n scroll annotate .*?=true", said)[0].replace("\\", "")))
+        assert "Git lacks the digest that Deployment scroll runs" in case.migrate("advance app scroll --to committed -y", status=7)
+
         revision = case.flux.git.commit({"apps/scroll/app.yaml": re.sub(r"image: \S+", re.search(r"image: \S+", said)[0], rolling("scroll"))})
         assert "reconcile source git flux-system" in said
         wait_for("Flux to fetch it", lambda: revision in str(case.target.get(f"{SOURCES}/namespaces/flux-system/gitrepositories/flux-system")))
-        case.target.kubectl(*shlex.split(re.search(r"-n scroll annotate .*?=true", said)[0].replace("\\", "")))
+        wait_for("Flux to apply it", lambda: is_applied(case.target, "scroll"))
         case.migrate("advance app scroll --to committed -y")
 
     assert is_applied(case.target, "scroll")
     assert (names_of_pods(case, "scroll"), builds) == (pods, {running})
+    assert case.faults() == []
+
+    case.migrate("rollback app scroll -y")
+    assert "digests" not in case.target.kubectl("get", "validatingadmissionpolicies,validatingadmissionpolicybindings", "--output=name")
+
+
+@in_home("git", platform, InGit("diary", rolling("diary").replace("      containers:\n", SIDECAR)))
+def test_commit_is_refused_while_its_restart_would_delete_data(case):
+    case.migrate("advance app diary --to protected -y")
+    [pod] = names_of_pods(case, "diary")
+    in_pod = ("exec", "--namespace=diary", pod, "--container=shell", "--", "sh", "-c")
+    case.target.kubectl(*in_pod, "mkdir -p /srv/entries; head -c 200000 /dev/urandom > /srv/entries/diary.sqlite")
+
+    said = case.migrate("advance app diary --to committed -y", status=3)
+
+    assert "restart-deletes-no-data: this data is not in a persistent volume" in said
+    assert names_of_pods(case, "diary") == [pod]
+
+    case.target.kubectl(*in_pod, "rm -r /srv/entries")
+    case.migrate("advance app diary --to committed -y")
+    assert names_of_pods(case, "diary") != [pod]
     assert case.faults() == []
 
 

@@ -42,6 +42,14 @@ def test_secrets_on_one_computer_are_named():
     assert "Keep a copy of secrets.yaml" in warnings(secrets=lambda: {"exists": True, "copied": False, "file": "secrets.yaml"})
 
 
+def test_outage_is_no_warning():
+    def fail():
+        raise Unreachable("the target cluster does not answer", is_outage=True)
+
+    with pytest.raises(Unreachable):
+        warnings(secrets=fail)
+
+
 def test_volume_of_longhorn_is_named_also_if_another_part_cannot_be_checked():
     def fail():
         raise Unreachable("the folder is not mounted")

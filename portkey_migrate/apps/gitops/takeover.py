@@ -12,7 +12,7 @@ from portkey_migrate.apps.gitops.platforms import clusters_of
 from portkey_migrate.apps.platform.temporary_values import releases_with_zero_replicas
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
-from portkey_migrate.core.errors import Blocked, MigrateError
+from portkey_migrate.core.errors import Blocked, MigrateError, Unreachable
 from portkey_migrate.core.hints import CommitOfTalosFolder
 from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Ref, Task, value_at
@@ -121,4 +121,6 @@ def not_from_git(context: Context) -> Iterator[tuple[str, str]]:
             notes = json.loads(value_at(context.get(Ref("target", "ConfigMap", root.namespace, ROOT)).object, "data.notes") or "{}")
             yield from ((reason, name) for reason, names in notes.items() for name in names)
     except (MigrateError, ValueError) as error:
+        if isinstance(error, Unreachable) and error.is_outage:
+            raise
         yield "not checked", f"what follows Git ({error})"

@@ -59,8 +59,8 @@ class CarryLastRun(Step):
             try:
                 cron_job = context.get(Ref(other, "CronJob", self.namespace, self.member)).object
                 of_jobs = self._runs_with_a_job(context, other)
-            except Unreachable:
-                if not context.rolling_back:
+            except Unreachable as error:
+                if error.is_outage or not context.rolling_back:
                     raise
             else:
                 if cron_job is not None:

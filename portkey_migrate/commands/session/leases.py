@@ -202,7 +202,7 @@ class Leases:
         known = {side: cluster for side, cluster in self._clusters.items() if kubes.get(side) is cluster.api.kube}
         new = {side: _Cluster(LeaseApi(kube, self.ports.clock)) for side, kube in kubes.items() if side not in known}
         self._clusters = known
-        found = {side: self._read(cluster) for side, cluster in new.items()}
+        found = {side: self._read_after_outage(cluster) for side, cluster in new.items()}
         for side, cluster in new.items():
             self._refuse(cluster, found[side])
         if not known and not any(found.values()):
@@ -249,6 +249,14 @@ class Leases:
                 cluster.silence = ""
                 return found
         return None
+
+    def _read_after_outage(self, cluster: _Cluster) -> Lease | None:
+        """Raises `Unreachable` for an outage that lasts, because the Lease may refuse this journal."""
+        found = self._read(cluster)
+        if not (cluster.silence and cluster.api.kube.has_answered) or self._must_go_on():
+            return found
+        cluster.api.kube.require_answer()
+        return self._read(cluster)
 
     def _read_all(self, clusters: list[_Cluster]) -> list[tuple[_Cluster, Lease]]:
         return [(cluster, lease) for cluster in clusters if (lease := self._read(cluster)) is not None]

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.errors import MigrateError, Unreachable
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.text import listed
@@ -21,6 +21,8 @@ def single_copies(context: Context) -> Iterator[str]:
         try:
             yield from find(context)
         except MigrateError as error:
+            if isinstance(error, Unreachable) and error.is_outage:
+                raise
             yield f"The {subject} could not be checked: {error.what}"
 
 

@@ -239,6 +239,11 @@ class Kube(KubeQuestions, ContainerLogs):
                 return ApiReply(0, error.why.encode())
             raise self._failure(what, error.why, 0) from None
 
+    @property
+    def has_answered(self) -> bool:
+        """Whether it has answered in this command, so that its silence is an outage."""
+        return self._is_up is not None
+
     def require_answer(self) -> None:
         """Raises `Unreachable` unless the cluster answers a request that needs its datastore, and no webhook."""
         self.get(_probe(), "its namespace kube-system")
@@ -258,7 +263,7 @@ class Kube(KubeQuestions, ContainerLogs):
 
     def _failure(self, what: str, why: str, status: int) -> Unreachable:
         """Credentials that have never worked are refused. A later 401 can pass, and says nothing about the role."""
-        is_outage = self._is_up is not None
+        is_outage = self.has_answered
         if status == _UNAUTHORIZED:
             problem = f"the {self.side} cluster refused the request for {what}"
             return Unreachable(problem, why=why, status=0 if is_outage else status, is_outage=is_outage)

@@ -8,6 +8,8 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.gitops.pins.in_git import DIGESTS_IN_GIT, keep_digests, pins_to_remove
+from portkey_migrate.apps.gitops.takeover import not_from_git
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Member
 from portkey_migrate.core.model.changes import ObjectKey
 from tests.apps.gitops.test_flux_takeover import INVENTORY, Home
@@ -50,6 +52,27 @@ def test_workload_keeps_a_digest_that_flux_would_not_remove(change):
     assert pins_to_remove(context_of(home, member), member) == [PIN]
     change(home, ObjectKey("Deployment", "notes", "notes"))
     assert pins_to_remove(context_of(home, member), member) == []
+
+
+def test_outage_of_k3s_does_not_restart_a_workload_that_was_applied_by_hand():
+    def has_an_outage(_ref):
+        raise Unreachable("the source cluster does not answer", is_outage=True)
+
+    home, member = pinned_on_talos("notes")
+    context = context_of(home, member)
+    context.systems["source"].read = has_an_outage
+    with pytest.raises(Unreachable):
+        pins_to_remove(context, member)
+
+
+def test_outage_of_talos_does_not_shorten_the_closing_report():
+    def has_an_outage(*_):
+        raise Unreachable("the target cluster does not answer", is_outage=True)
+
+    context = Home().context()
+    context.systems["target"].list = has_an_outage
+    with pytest.raises(Unreachable):
+        list(not_from_git(context))
 
 
 def test_post_renderer_that_is_printed_for_a_helm_release_keeps_its_digest():

@@ -58,6 +58,14 @@ def test_silent_talos_may_have_made_every_run():
     assert BACK.desired(cron_job(EARLY), rollback_context(is_silent)) == {"status.lastScheduleTime": NOW}
 
 
+def test_outage_of_talos_skips_no_run():
+    def has_an_outage(_ref):
+        raise Unreachable("the target cluster does not answer", is_outage=True)
+
+    with pytest.raises(Unreachable):
+        BACK.desired(cron_job(EARLY), rollback_context(has_an_outage))
+
+
 def test_role_of_an_earlier_release_gets_a_warning():
     context = rollback_context(lambda _: cron_job(LATE), allowed=False)
     assert BACK.desired(cron_job(EARLY), context) == {}

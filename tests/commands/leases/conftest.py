@@ -13,6 +13,7 @@ import pytest
 
 from portkey_migrate.commands.session.leases import Leases
 from portkey_migrate.commands.session.session import Options, Prompter
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.ports import Ports
 from portkey_migrate.journal.acceptance import accept
 from portkey_migrate.journal.rows import NewRow
@@ -64,8 +65,13 @@ class Kube:
     def __init__(self, home, side):
         self.home, self.side = home, side
         self.is_silent = False
+        self.has_answered = False
         self.loses_reply_to = ""  # a method, once
         self.before = {}  # a method → what happens once, just before its request arrives
+
+    def require_answer(self):
+        if self.is_silent:
+            raise Unreachable(f"the {self.side} cluster does not answer", is_outage=self.has_answered)
 
     def call_once(self, method, path, body, timeout):
         self.home.requests.append((self.side, method))

@@ -180,6 +180,14 @@ def test_silent_clusters_cost_a_rollback_one_timeout_each_and_refuse_a_new_move(
     assert home.requests == [("source", "GET"), ("target", "GET")]
 
 
+@pytest.mark.parametrize(("has_answered", "rolls_back", "stops"), [(True, False, True), (True, True, False), (False, False, False)])
+def test_outage_of_one_cluster_stops_all_but_a_rollback_before_its_lease_is_read(home, anna, has_answered, rolls_back, stops):
+    home.kubes["target"].is_silent = True
+    home.kubes["target"].has_answered = has_answered
+    with anna.command(rolls_back=rolls_back) as leases, pytest.raises(Unreachable) if stops else nullcontext():
+        leases.hold(home.connected())
+
+
 @pytest.mark.parametrize("rolls_back", [False, True])
 def test_only_a_rollback_changes_a_machine_when_no_lease_can_be_renewed(home, anna, rolls_back):
     with anna.command(rolls_back=rolls_back) as leases:

@@ -298,7 +298,7 @@ class MachineData:
 
     @cached_property
     def _nodes(self) -> Mapping[str, Object]:
-        deleted = {self.also: {"metadata": {"name": self.also}}} if self.also else {}
+        deleted = {self.also: {"metadata": {"name": self.also, "labels": {"kubernetes.io/hostname": self.also}}}} if self.also else {}
         return deleted | {ObjectMeta(node).name: node for node in self.cluster.list(self.side, "Node")}
 
 

@@ -9,7 +9,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.model import AppInventory, Node, NodeInventory, value_at
 from portkey_migrate.core.model.kept_files import kept_on_k3s
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, OWNER_CAN_MEND, CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.backup_tools.on_talos import BackupsOnTalos, MovedVolume, volumes_of
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL
@@ -17,7 +17,7 @@ from portkey_migrate.inspection.assignment.objects import Object, read_cluster
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.storage import longhorn_settings
 from portkey_migrate.inspection.storage.longhorn import DRIVER, healthy_machines, replicas_of, show_replicas
-from portkey_migrate.machines.k3s.local_data import data_on, machine_data, replicas_elsewhere, was_copied
+from portkey_migrate.machines.k3s.local_data import data_on, last_replicas, machine_data, replicas_elsewhere, was_copied
 
 _SHOWN = 8
 _PASSED = "each volume with a backup on K3s has one on Talos"
@@ -126,6 +126,24 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
         if backups and claim in owners and not backups.is_current(owners[claim]) and _gets_a_second_replica(context, volumes[claim]):
             results += [report(context, "longhorn-replica", [claim], what.format(claim), fix, subject=f"app/{owners[claim].app}", **values)]
     return worst_of(results, results[0])
+
+
+@check(
+    real_case="../machines/k3s/test_last_copies.py::test_disk_is_not_erased_if_the_other_replica_has_failed_meanwhile",
+    sources="facts/longhorn#healthy-replicas",
+    settled_by=("time",),
+)
+def other_copies_still_exist(context: Context) -> CheckResult:
+    """Right before a disk is erased, the replicas and backups that have allowed its conversion still exist. Days can have passed since then."""
+    node = context.node
+    machine = context.machine
+    if node is None or machine is None or node.new is not None or not _erases_files(node, machine):
+        return skip("no file of K3s is erased")
+    if node.all_at_once or machine.is_last_server:
+        return skip("K3s has stopped, and cannot say what this disk holds")
+    results = [last_replicas(context, node.name), talos_has_the_backups(context), longhorn_volumes_are_redundant(context)]
+    result = worst_of((found for found in results if not found.passes), ok("the other copies of this disk's data still exist"))
+    return result if result.passes else result.changed(values={**result.values, OWNER_CAN_MEND: True})
 
 
 def _is_of_longhorn(volume: Object) -> bool:

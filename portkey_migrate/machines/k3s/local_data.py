@@ -96,6 +96,18 @@ def replicas_elsewhere(context: Context, found: Sequence[Data], machine: str) ->
     return {data: data.replicas - cordoned - {machine} for data in found if data.replicas is not None}
 
 
+def last_replicas(context: Context, machine: str) -> CheckResult:
+    """Whether each Longhorn volume of K3s that is still needed has a healthy replica without this machine, which has left K3s."""
+    alone = [data for data in data_on(context, {machine}) if data.replicas is not None and not data.replicas - {machine}]
+    moved = {name: context.migration.recorded(f"app/{name}") for name in context.plan.apps if context.migration.reached(f"app/{name}", "committed")}
+    result = _judge(context, alone, {machine}, moved)
+    if result.passes:
+        return result
+    back = Fix(f"or return {machine} to K3s, with its replicas", f"migrate rollback node {machine}")
+    fix = [Fix("repair the node with the other replica:"), show_replicas(context, "source"), back]
+    return result.changed(message=f"{result.message}. No other node has a healthy replica any more", fix=fix)
+
+
 def _with_note(result: CheckResult, note: str) -> CheckResult:
     return result.changed(values={**result.values, FOR_THE_QUESTION: f"{result.values.get(FOR_THE_QUESTION, '')} {note}".lstrip()})
 
@@ -172,7 +184,8 @@ class _Clusters:
 
 def machine_data(context: Context) -> MachineData:
     shared_address = context.plan.source.facts.get("vip", "")
-    return MachineData(_Clusters(context), cache(lambda host: context.resolve(host) or None), shared_address)
+    removed = context.node.name if context.node is not None and context.migration.reached(context.subject, "removed") else ""
+    return MachineData(_Clusters(context), cache(lambda host: context.resolve(host) or None), shared_address, also=removed)
 
 
 def data_on(context: Context, machines: Collection[str]) -> list[Data]:

@@ -47,6 +47,7 @@ _BEFORE_AN_INSTALLATION: tuple[str, ...] = (
     "installer-fits-the-machine",
     "talos-secrets-fit",
     "talos-gets-the-time",
+    "other-copies-still-exist",
     "install-disk-is-known",  # after those that wait, because it reads the plan's file again
 )
 

@@ -7,14 +7,15 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.core.model.hardware import Disk, Hardware
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, ok
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, OWNER_CAN_MEND, ok
 from portkey_migrate.data.backup_tools.check import backup_is_fresh
-from portkey_migrate.machines.k3s.last_copies import longhorn_volumes_are_redundant, talos_has_the_backups
+from portkey_migrate.machines.k3s.last_copies import longhorn_volumes_are_redundant, other_copies_still_exist, talos_has_the_backups
+from portkey_migrate.machines.talos.steps import ApplyConfig, ReplaceK3s
 from tests.machines.k3s.three_servers import MACHINE, NODE, server
 from tests.support.accepting import accepting
 from tests.support.backups import longhorn_job, longhorn_volume, with_longhorn, with_velero
 from tests.support.copied_claims import context_of
-from tests.support.longhorn import VOLUME, replica
+from tests.support.longhorn import LATER, VOLUME, replica
 from tests.support.manifests import manifest, plan
 
 OLD, TODAY = "2026-12-01T03:00:00Z", "2026-12-10T03:00:00Z"
@@ -121,3 +122,29 @@ def test_last_replica_on_talos_blocks_if_longhorn_can_build_another(wanted, node
     volume = longhorn_volume() | {"spec": {"numberOfReplicas": wanted}}
     on_talos = [*map(server, ("metal0", "metal1")[:nodes]), VOLUME, volume, longhorn_job(), replica("metal0"), *others]
     assert longhorn_volumes_are_redundant.run(before_erasure(on_talos)).verdict == verdict
+
+
+def after_a_pause(on_k3s, on_talos=(), **options):
+    """The Node of metal2 is deleted, and its disk is erased next."""
+    context = before_erasure(on_talos, on_k3s=on_k3s, **options)
+    listing = context.list
+    context.list = lambda side, kind, *rest: [
+        found for found in listing(side, kind, *rest) if (kind, found["metadata"]["name"]) != ("Node", "metal2")
+    ]
+    return context
+
+
+@pytest.mark.parametrize(("other", "node", "verdict"), [({}, PC, "ok"), ({"failedAt": LATER}, PC, "block"), ({"failedAt": LATER}, NODE, "skip")])
+def test_disk_is_not_erased_if_the_other_replica_has_failed_meanwhile(other, node, verdict):
+    context = after_a_pause([VOLUME, replica("metal2"), replica("metal1", **other)], node=node)
+    context.migration.reached = lambda subject, _: not subject.startswith("app/")
+    context.subject = "node/metal2"
+    result = other_copies_still_exist.run(context)
+    assert (result.verdict, OWNER_CAN_MEND in result.values) == (verdict, verdict == "block")
+    assert all("other-copies-still-exist" in step.required_checks for step in (ApplyConfig, ReplaceK3s))
+
+
+@pytest.mark.parametrize(("time", "verdict"), [(TODAY, "ok"), (OLD, "block")])
+def test_disk_is_not_erased_if_the_backup_on_talos_has_stopped_meanwhile(time, verdict):
+    context = after_a_pause([], with_velero(time), recorded=recorded_with(with_velero))
+    assert other_copies_still_exist.run(context).verdict == verdict

@@ -55,11 +55,14 @@ class Registry(System):
     _silent: dict[str, str] = field(default_factory=dict)  # the hosts that `architectures` does not wait for again, each with the error
 
     def has(self, image: Image) -> bool:
-        """Raises `Unreachable` unless the answer is definite."""
+        """Raises `Unreachable` unless the answer is definite. It has a `status` if the registry has refused."""
         reply = self._of_repository(image, f"manifests/{image.reference}")
         if reply.succeeded or (reply.status == HTTPStatus.NOT_FOUND and self._is_registry(image.host)):
             return reply.succeeded
-        raise Unreachable(f"{image.host} {reply.result}")
+        error = Unreachable(f"{image.host} {reply.result}")
+        if reply.status >= HTTPStatus.BAD_REQUEST and reply.status != HTTPStatus.NOT_FOUND:
+            error.status = reply.status
+        raise error
 
     def architectures(self, image: Image) -> frozenset[str]:
         """Those of the image's builds for Linux. An index lists them, and a single build has its own in its configuration. Raises `Unreachable`."""

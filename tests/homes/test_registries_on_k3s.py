@@ -1,6 +1,7 @@
 """`talos-gets-the-registries` refuses a registry that stops, and a mirror that Talos would ask for other names."""
 
 import json
+from base64 import b64encode
 
 from tests.homes.remedies import add_patch
 from tests.support.manifests import manifest, website
@@ -51,3 +52,20 @@ def test_rewrite_needs_a_path_on_talos(load):
     assert (result["verdict"], "- node/attic:registry:ghcr.io" in result["fix"]) == ("block", True)
     add_patch(home, mirror("ghcr.io", "https://harbor.example/v2/cache", overridePath=True))
     assert result_of(home)["verdict"] == "ok"
+
+
+LOGIN = "configs: {ghcr.io: {auth: {username: anna, password: kept-secret}}}"
+
+
+def login(**values):
+    return json.dumps({"apiVersion": "v1alpha1", "kind": "RegistryAuthConfig", "name": "ghcr.io", **values})
+
+
+def test_login_has_to_be_that_of_k3s(load):
+    home = with_registries(load("three-machines"), LOGIN)
+    add_patch(home, login(username="anna", password="kept-secert"))
+    result = result_of(home)
+    assert (result["verdict"], "- node/attic:registry:ghcr.io" in result["fix"], "kept-se" in str(result)) == ("block", True, False)
+    for same in (login(username="anna", password="kept-secret"), login(auth=b64encode(b"anna:kept-secret").decode())):
+        add_patch(home, same)
+        assert result_of(home)["verdict"] == "ok"

@@ -47,7 +47,7 @@ def write_folder(folder: Path, machines: Sequence[Machine], plan: Plan, credenti
         endpoints=endpoints,
         credentials=_for_any_user(credentials),
         ends=certificate_ends(credentials),
-        installers={machine.setup.name: installer_of(plan.nodes[machine.setup.name], plan).image for machine in generated},
+        installers={machine.setup.name: installer_of(plan.nodes[machine.setup.name], plan) for machine in generated},
         boards=[machine.setup.name for machine in generated if plan.nodes[machine.setup.name].board],
         schematic=Path(plan.home, SCHEMATIC),
     )

@@ -45,7 +45,7 @@ def may_change_its_mac(node: Node) -> bool:
 def image_of(node: Node, plan: Plan) -> Build:
     """The card's image belongs to the installer with which Talos is upgraded later. Raises `Blocked` if that cannot have its overlay."""
     board = BOARDS[node.board]
-    build = Build.of(installer_of(node, plan).image)
+    build = Build.of(installer_of(node, plan))
     fix = Fix(
         f"choose the {board.title} and your extensions on factory.talos.dev, and set for {node.name} in {node.config or 'phases/migration.yaml'}",
         f"{'image' if node.config else 'installer'}: factory.talos.dev/metal-installer/ID:{plan.target.facts.get('talos', 'VERSION')}",
@@ -54,7 +54,7 @@ def image_of(node: Node, plan: Plan) -> Build:
     if build is None or build.platform != METAL or build.variant or overlays.get(build.schematic, board.overlay) != board.overlay:
         raise Blocked(f"{node.name} needs an Image Factory installer with the overlay {board.overlay}", fix=fix)
     for other in plan.nodes.values():
-        if other.board != node.board and build.schematic in installer_of(other, plan).image:
+        if other.board != node.board and build.schematic in installer_of(other, plan):
             raise Blocked(f"{node.name} and {other.name} are different kinds of machines, so each needs its own installer", fix=fix)
     if _numbers(build.version) < _numbers(board.since):
         why = f"Talos {build.version} has no overlay for the {board.title} {node.name}"

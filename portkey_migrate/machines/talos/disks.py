@@ -103,7 +103,7 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
 
 def _iso_of(context: Context, node: Node) -> str:
     """The address of the ISO that fits a machine and its installer; "" if it is not known."""
-    build = Build.of(installer_of(node, context.plan).image)
+    build = Build.of(installer_of(node, context.plan))
     if context.machine is not None:
         labels = context.machine.labels
     else:

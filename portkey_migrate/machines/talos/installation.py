@@ -4,6 +4,7 @@ For a task, they check every machine of the plan that is still a node of K3s.
 """
 
 import re
+from base64 import b64encode
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial, wraps
 from pathlib import Path
@@ -45,7 +46,7 @@ from portkey_migrate.systems.k3s.k3s_service import read_mappings
 from portkey_migrate.systems.registry import REGISTRY, parse, registry_of
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.api import talos_of
-from portkey_migrate.systems.talos.configuration import Installer, installer_of
+from portkey_migrate.systems.talos.configuration import installer_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
 from portkey_migrate.systems.talos.private_folder import private_copy_command
 from portkey_migrate.systems.talos.schematics import upload_of
@@ -234,7 +235,7 @@ _PLATFORM = re.compile(r"/([a-z]+)-installer\b")  # in the name of an image of f
 
 def refusal_of_installer(node: Node, plan: Plan, firmware: str) -> CheckResult | None:
     """A Proxmox VM gets a new EFI disk, which has none of the boot entries at which the installer fails."""
-    image = installer_of(node, plan).image
+    image = installer_of(node, plan)
     if node.vm or firmware != "uefi" or not fails_with_uefi(image):
         return None
     why = f"{node.name} boots with UEFI, and the installer of Talos 1.14.0 to 1.14.4 can fail on such a machine after it has erased the disk"
@@ -274,27 +275,42 @@ def _compare_platforms(context: Context, node: Node) -> CheckResult:
 
 @check(scenario="installer-missing", reads=(REGISTRY,), sources="facts/talos#the-installer-image", warns_ahead=False)
 def installer_image_exists(context: Context) -> CheckResult:
-    """The registry has the node's installer image (for a task: every node's). It only warns if this computer cannot find that out."""
+    """The registry has the node's installer image (for a task: every node's). It only warns if this computer cannot ask as the node does."""
     plan = context.plan
     nodes = [context.node] if context.node is not None else plan.nodes.values()
-    results = [_look_for(installer, context) for installer in sorted({installer_of(node, plan) for node in nodes}) if installer.image]
+    askers = {(installer_of(node, plan), _has_own_access(node, plan)): node for node in nodes}  # one node for each distinct request
+    results = [_look_for(context, node) for (installer, _), node in sorted(askers.items()) if installer]
     return worst_of(results, skip("no machine configuration names an installer", cluster=REGISTRY))
 
 
-def _look_for(installer: Installer, context: Context) -> CheckResult:
-    image, fix = parse(installer.image), "correct `installer` in phases/migration.yaml, or `machine.install.image` in your own files"
-    values = {"value": installer.image, "cluster": REGISTRY}
+def _has_own_access(node: Node, plan: Plan) -> bool:
+    """Whether the node has a mirror or a login for the registry of its installer. It can then find an image that this computer does not."""
+    image = parse(installer_of(node, plan))
+    settings = _of_talos(documents_of(node, plan))
+    return image is not None and any(_lookup(settings, kind, _host(image.host)) is not None for kind in (_MIRROR, _LOGIN))
+
+
+def _look_for(context: Context, node: Node) -> CheckResult:
+    """Talos writes to the disk only after it has the installer, so K3s can return if the doubt of a warning comes true."""
+    installer = installer_of(node, context.plan)
+    image = parse(installer)
+    fix = "correct `installer` in phases/migration.yaml, or `machine.install.image` in your own files"
+    values: dict[str, Any] = {"value": installer, "cluster": REGISTRY}
     if image is None:
-        return block(f"{installer.image} is not an image name", fix, **values)
+        return block(f"{installer} is not an image name", fix, **values)
+    has_own_access = _has_own_access(node, context.plan)
     try:
         exists = registry_of(context).has(image)
     except Unreachable as error:
-        return warn(f"it is not known whether the installer {installer.image} exists: {error.what}", **values)
+        what = f"it is not known whether the installer {installer} exists: {error.what}"
+        if error.status and not has_own_access:
+            return report(context, "installer", [image.host], what, f"try again later, or {fix}", subject=f"node/{node.name}", **values)
+        return warn(what, **values)
     if exists:
         return ok(f"{image.host} has the installer", **values)
-    missing = f"{image.host} does not have the installer {installer.image}"
-    remedy = Fix("upload its schematic from the plan directory", upload) if (upload := upload_of(context.plan, installer.image)) else fix
-    if installer.has_own_access:
+    missing = f"{image.host} does not have the installer {installer}"
+    remedy = Fix("upload its schematic from the plan directory", upload) if (upload := upload_of(context.plan, installer)) else fix
+    if has_own_access:
         return warn(f"{missing}, unless the machine finds it with its own mirror or credentials", remedy, **values)
     return block(missing, remedy, **values)
 
@@ -303,10 +319,11 @@ def _look_for(installer: Installer, context: Context) -> CheckResult:
 # K3s' registries.yaml and the operator's files for Talos contain passwords, so a result names only hosts.
 
 _MIRROR = "RegistryMirrorConfig"
-_KINDS = {"auth": "RegistryAuthConfig", "tls": "RegistryTLSConfig"}
+_LOGIN = "RegistryAuthConfig"
+_KINDS = {"auth": _LOGIN, "tls": "RegistryTLSConfig"}
 _OF_TALOS = ("ghcr.io", "registry.k8s.io")  # have the kubelet, etcd and the control plane
 _LOOPBACK = ("localhost", "127.0.0.1")
-#: By the kind of Talos' document and the host of the registry: the hosts of its mirrors.
+#: By the kind of Talos' document and the host of the registry: the hosts of its mirrors, or the secrets of its login.
 _Settings = dict[tuple[str, str], list[str]]
 
 
@@ -316,20 +333,31 @@ def talos_gets_the_registries(context: Context, node: Node, address: str, _hardw
     """Your patches give Talos each mirror, login and certificate of K3s' registries.yaml that an image in use needs. No registry stops."""
     file, machine = service_of(context, node.name).registries_file, f"{node.name}@{address}"
     found = read_mappings(lambda line: hosts_of(context).output(machine, line), node.name, file)
-    documents = documents_of(node, context.plan)
-    installer = parse(installer_of(node, context.plan).image)
+    installer = parse(installer_of(node, context.plan))
     old = _settings(found.get(file))
-    new = _of_talos(documents)
+    new_vms = [vm for vm in context.plan.nodes.values() if vm.new is not None and not context.migration.reached(f"node/{vm.name}", "installed")]
     of_talos = {*_OF_TALOS, *([_host(installer.host)] if installer else ())}
     for host in sorted(of_talos.union(_hosts_in_use(context) if old else ())):
-        asked = [host, *(_lookup(new, _MIRROR, host) or _lookup(old, _MIRROR, host) or ())]
-        for kind, name in [(_MIRROR, host), *((kind, name) for name in asked for kind in _KINDS.values())]:
-            if _lookup(old, kind, name) is not None and _lookup(new, kind, name) is None:
-                fix = f"add it to a file in `patches` of the plan (docs/guides/convert-a-node.md), or remove from {file} what no image needs"
-                yield block(f"{node.name} needs a {kind} named {name}", fix)
+        for receiver in (node, *new_vms) if old else ():
+            yield from _lost_settings(context, receiver, host, old, file)
         yield from _stopped_registry(context, node, address, host, is_for_talos=host in of_talos)
         yield from _lost_rewrite(context, node, host, found.get(file))
     yield ok(f"Talos lacks nothing from {file}")
+
+
+def _lost_settings(context: Context, node: Node, host: str, old: _Settings, file: str) -> Iterator[CheckResult]:
+    """`old`: the settings in the `file` of a K3s node whose Pods this node can get."""
+    new = _of_talos(documents_of(node, context.plan))
+    asked = [host, *(_lookup(new, _MIRROR, host) or _lookup(old, _MIRROR, host) or ())]
+    for kind, name in [(_MIRROR, host), *((kind, name) for name in asked for kind in _KINDS.values())]:
+        on_k3s = _lookup(old, kind, name)
+        on_talos = _lookup(new, kind, name)
+        if on_k3s is not None and on_talos is None:
+            fix = f"add it to a file in `patches` of the plan (docs/guides/convert-a-node.md), or remove from {file} what no image needs"
+            yield block(f"{node.name} needs a {kind} named {name}", fix)
+        elif kind == _LOGIN and on_k3s and {*on_k3s}.isdisjoint(on_talos or ()):
+            what = f"{node.name} gets another login for {name} than K3s has"
+            yield report(context, "registry", [name], what, f"copy the login from {file} into your patch", subject=f"node/{node.name}")
 
 
 def _stopped_registry(context: Context, node: Node, address: str, host: str, *, is_for_talos: bool) -> Iterator[CheckResult]:
@@ -363,7 +391,7 @@ def _lost_rewrite(context: Context, node: Node, host: str, registries: Any) -> I
 
 def installer_hosts(node: Node, plan: Plan) -> list[str]:
     """The hosts that Talos asks for its installer."""
-    image = parse(installer_of(node, plan).image)
+    image = parse(installer_of(node, plan))
     return _sources(documents_of(node, plan), image.host) if image is not None else []
 
 
@@ -414,12 +442,22 @@ def _settings(registries: Any) -> _Settings:
     """Of registries.yaml, or of Talos' `machine.registries`, which spells two keys differently."""
     mirrors = {name: entry.get("endpoint") or entry.get("endpoints") for name, entry in _entries(registries, "mirrors")}
     found: _Settings = {(_MIRROR, name): [*map(_host, urls)] for name, urls in mirrors.items() if urls}
-    return found | {(kind, name): [] for name, entry in _entries(registries, "configs", "config") for key, kind in _KINDS.items() if entry.get(key)}
+    for name, entry in _entries(registries, "configs", "config"):
+        found |= {(kind, name): _secrets(entry[key]) for key, kind in _KINDS.items() if entry.get(key)}
+    return found
+
+
+def _secrets(login: Any) -> list[str]:
+    """Both systems take a name with a password, the two together in base64, or a token."""
+    pair = f"{value_at(login, 'username')}:{value_at(login, 'password')}"
+    encoded = [b64encode(pair.encode()).decode()] if value_at(login, "password") else []
+    return [*encoded, *(str(secret) for key in ("auth", "identity_token", "identityToken") if (secret := value_at(login, key)))]
 
 
 def _of_talos(documents: Sequence[Mapping[str, Any]]) -> _Settings:
     found: _Settings = {}
     for document in documents:
         mirrors = [_host(value_at(endpoint, "url")) for endpoint in document.get("endpoints") or ()]
-        found |= {(str(document.get("kind")), _host(document.get("name"))): mirrors, **_settings(value_at(document, "machine.registries"))}
+        content = _secrets(document) if document.get("kind") == _LOGIN else mirrors
+        found |= {(str(document.get("kind")), _host(document.get("name"))): content, **_settings(value_at(document, "machine.registries"))}
     return found

@@ -8,7 +8,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
@@ -214,18 +214,10 @@ def _document(kind: str, **values: Any) -> dict[str, Any]:
 
 # ---- the installer image ----
 
-_REGISTRY_SETTINGS = ("RegistryMirrorConfig", "RegistryAuthConfig")
 
-
-class Installer(NamedTuple):
-    image: str  # "": the operator's own configuration names none
-    has_own_access: bool  # the machine has a mirror or credentials, so it can find an image that this computer does not
-
-
-def installer_of(node: Node, plan: Plan) -> Installer:
-    """Finds the image from which a machine installs Talos, in the plan and in the operator's patches or configuration."""
+def installer_of(node: Node, plan: Plan) -> str:
+    """Finds the image from which a machine installs Talos, in the plan and in the operator's files; "" if these name none."""
     documents = documents_of(node, plan)
     planned = "" if node.config else _planned_installer(node, plan)
     named = [str(image) for document in documents for key in ("machine.install.image", "installer.image") if (image := value_at(document, key))]
-    has_own_access = any(document.get("kind") in _REGISTRY_SETTINGS or value_at(document, "machine.registries") for document in documents)
-    return Installer([planned, *named][-1], has_own_access)
+    return [planned, *named][-1]

@@ -21,7 +21,7 @@ def missing(links: Sequence[Link], hardware: Hardware, address: str, node: Node,
     main = network.main_card(hardware, address)
     tags = {entry.get("vlanID") or entry.get("vlanId") for entry in entries}
     services = {document.get("name") for document in documents if document.get("kind") == "ExtensionServiceConfig"}
-    gets_tailscale = "tailscale" in services and not lacks_extension(plan, installer_of(node, plan).image, "siderolabs/tailscale")
+    gets_tailscale = "tailscale" in services and not lacks_extension(plan, installer_of(node, plan), "siderolabs/tailscale")
     networks = _networks(entries, "addresses", "address") | _networks(entries, "routes", "destination") | _networks(entries, "routes", "network")
     clients = sum(bool(entry.get("dhcp") or (entry.get("kind") == "DHCPv4Config" and entry.get("name") != network.alias(0))) for entry in entries)
     leased = [link for link in links if link.leased and link != main and (not link.vlan or link.vlan in tags)]

@@ -71,12 +71,12 @@ def result(home, server, image, patch=None):
         ("installer:v1", "ok", "has the installer"),
         ("installer:v2", "block", "does not have the installer"),
         ("installer/ID:v1", "block", "is not an image"),
-        ("installer:busy", "warn", "answers 429"),
+        ("installer:busy", "block", "answers 429"),
         ("installer:plain", "warn", "unknown url type: http"),
-        ("private:v1", "warn", "answers 401"),
+        ("private:v1", "block", "answers 401"),
     ],
 )
-def test_only_a_definite_answer_blocks(home, server, image, verdict, words):
+def test_only_an_answer_of_the_registry_blocks(home, server, image, verdict, words):
     found = result(home, server, image)
     assert (found.verdict, words in found.message) == (verdict, True), found
 
@@ -95,7 +95,13 @@ def test_registry_that_cannot_be_verified_only_warns(home, server, monkeypatch):
 def test_patches_can_name_another_image_or_a_mirror(home, server):
     other = {"machine": {"install": {"image": f"127.0.0.1:{server.server_port}/installer:v1"}}}
     assert result(home, server, "installer:v2", other).verdict == "ok"
-    assert result(home, server, "installer:v2", {"kind": "RegistryMirrorConfig"}).verdict == "warn"
+    assert result(home, server, "installer:v2", {"kind": "RegistryMirrorConfig", "name": "*"}).verdict == "warn"
+
+
+def test_only_settings_for_its_own_registry_excuse_a_missing_installer(home, server):
+    assert result(home, server, "installer:v2", {"kind": "RegistryMirrorConfig", "name": "docker.io"}).verdict == "block"
+    assert result(home, server, "private:v1", {"kind": "RegistryAuthConfig", "name": "ghcr.io"}).verdict == "block"
+    assert result(home, server, "private:v1", {"kind": "RegistryAuthConfig", "name": f"127.0.0.1:{server.server_port}"}).verdict == "warn"
 
 
 @pytest.mark.parametrize(

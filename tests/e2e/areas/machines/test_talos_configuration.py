@@ -85,7 +85,7 @@ def test_control_planes_and_workers_are_valid(operator):
 def test_default_installer_is_that_of_talosctl_in_the_version_of_the_plan(operator, version):
     image = generated(operator)["machine"]["machine"]["install"]["image"]
     give_own_configuration(operator)
-    repository = installer_of(operator.plan.nodes["metal2"], operator.plan).image.partition(":")[0]
+    repository = installer_of(operator.plan.nodes["metal2"], operator.plan).partition(":")[0]
     assert image == f"{repository.replace('/metal-', '/nocloud-')}:{version}"  # metal2 is a VM
 
 

@@ -103,6 +103,7 @@ def _by_namespace(places: Iterable[Place]) -> list[Line]:
 @dataclass
 class Findings:
     to_repair: list[Place] = field(default_factory=list)
+    fences: list[Place] = field(default_factory=list)  # those of them that are created
     repaired: list[Place] = field(default_factory=list)
     refused: list[Place] = field(default_factory=list)  # by the API server
     not_applied: list[Place] = field(default_factory=list)  # by any deployer since their move
@@ -110,9 +111,14 @@ class Findings:
     notes: list[str] = field(default_factory=list)  # what was not read
 
     def preview(self) -> Lines:
-        what = f"In {count(len(self.to_repair), 'object')}, `migrate` still manages fields of your manifests:"
-        how = "The repair changes only their field managers. No setting changes."
-        return Lines((Line(what), *_by_namespace(self.to_repair), Line(how)))
+        lines = []
+        if managed := [place for place in self.to_repair if place not in self.fences]:
+            what = f"In {count(len(managed), 'object')}, `migrate` still manages fields of your manifests:"
+            lines += [Line(what), *_by_namespace(managed), Line("The repair changes only their field managers. No setting changes.")]
+        if self.fences:
+            what = "An old manifest could mount a hostPath again whose files have moved. The repair creates these objects, which refuse that:"
+            lines += [Line(what), *_by_namespace(self.fences)]
+        return Lines(tuple(lines))
 
     def names(self) -> list[str]:
         return [f"{setting.place.key} {setting.name}" for setting in self.settings]
@@ -144,7 +150,8 @@ class Findings:
         if self._open:
             return [Line("The repair was not confirmed, so nothing was changed.", prefix="! ")]
         if self.repaired:
-            return [Line(f"Repaired {count(len(self.repaired), 'object')}. What you remove from now on takes effect.", prefix="✔ ")]
+            effect = " What you remove from now on takes effect." if self.repaired != self.fences else ""
+            return [Line(f"Repaired {count(len(self.repaired), 'object')}.{effect}", prefix="✔ ")]
         return [] if self.not_applied else [Line("No object needs a repair.", prefix="✔ ")]
 
     def _still_in_effect(self) -> list[Block]:

@@ -1,8 +1,10 @@
 """`migrate doctor --repair`: gives the deployers the fields that releases up to 0.4.0 have kept (docs/reference/upgrading.md).
 
-It records nothing, because it also runs after `migrate finish`. Each object gets one patch, which changes no value and can be repeated.
+It records nothing, because it also runs after `migrate finish`. Each object gets one patch, which changes no value and can be repeated. It also
+creates the fence of a copied `hostPath`, which releases up to 0.5.0 lack.
 """
 
+import itertools
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -12,17 +14,20 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject, Repair
+from portkey_migrate.apps.gitops.platforms import clusters_of
 from portkey_migrate.commands.report.doctor import COMMAND, Findings, Place, Setting
 from portkey_migrate.commands.session.connections import environment
 from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.cluster.managed_fields import OUR_MANAGER, our_fields
-from portkey_migrate.core.cluster.names import STAND_IN_FIELD
+from portkey_migrate.core.cluster.names import ARGOCD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN
-from portkey_migrate.core.errors import MigrateError, NoKubeconfig, Refused, Unreachable, WrongCluster
+from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoReply, Refused, SendError, SendRefused, Unreachable, WrongCluster
 from portkey_migrate.core.hints import Hint
-from portkey_migrate.core.model import CLUSTERS, AppInventory, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Observation, Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.data.volumes.host_path_fence import fence_host_paths
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.platform.shared_deployers import objects_of
 from portkey_migrate.journal import seal
@@ -46,16 +51,23 @@ _CHANGED_ON_K3S = (*BUILT_IN, "Service", "ConfigMap", "Secret")
 #: kubectl has a shorter command for these than a patch.
 _VARIABLE = re.compile(r"[\w.]+\.containers\[(?P<container>[\w-]+)]\.env\[(?P<name>\w[\w.-]*)]")
 _AT_REST = ("planned", "committed", "reclaimed", "forgotten")
+_ON_TALOS = ("committed", "reclaimed")
+_NUMBERS = itertools.count(1)  # each attempt to send needs its own token
 _ATTEMPTS = 3  # a controller can write the status of an object between our read and our patch
 
 
-def _objects_of(apps: Iterable[Subject], journal: ReadOnlyJournal) -> set[str]:
+def _inventories(apps: Iterable[Subject], journal: ReadOnlyJournal) -> Iterator[AppInventory]:
     """As their moves have recorded them."""
-    names: set[str] = set()
     for app in apps:
         recorded = [move.found for move in journal.transitions(app.id) if move.found]
         if isinstance(inventory := kinds.by_name("app").restore(recorded[-1] if recorded else {}), AppInventory):
-            names |= objects_of(inventory) | {f"Secret/{name}" for name in inventory.secrets}
+            yield inventory
+
+
+def _objects_of(apps: Iterable[Subject], journal: ReadOnlyJournal) -> set[str]:
+    names: set[str] = set()
+    for inventory in _inventories(apps, journal):
+        names |= objects_of(inventory) | {f"Secret/{name}" for name in inventory.secrets}
     return names
 
 
@@ -101,15 +113,18 @@ class Repairs:
     findings: Findings = field(default_factory=Findings)
     _kubes: dict[str, Kube] = field(default_factory=dict)
     _applied_releases: set[tuple[str, str]] = field(default_factory=set)  # those of Helm that use server-side apply
+    _fences: dict[Place, Change] = field(default_factory=dict)
 
     @classmethod
     def read(cls, folder: Path, state: Path, options: Options) -> Repairs:
-        connections = environment(replace(options, prompt=None), load_plan(folder))
+        plan = load_plan(folder)
+        connections = environment(replace(options, prompt=None), plan)
         seal.refuse_untrusted(state, connections.name)
         journal = ReadOnlyJournal(state)
         repairs = cls(connections.with_journal(journal, options), journal)
         repairs.read_talos()
         repairs.read_k3s()
+        repairs.read_fences(plan)
         return repairs
 
     def read_talos(self) -> None:
@@ -138,6 +153,18 @@ class Repairs:
                     self._examine(Place("source", key), manifest)
         except (Unreachable, NoKubeconfig) as error:
             self.findings.notes.append(f"The apps that were rolled back to K3s were not read: {error.what}.")
+
+    def read_fences(self, plan: Plan) -> None:
+        """An app of Argo CD gets none: it has been applied from Git, and a move after a rollback has to create it with its `hostPath`."""
+        apps = [app for app in self.journal.subjects() if app.kind == "app" and app.state in _ON_TALOS and not self.journal.open_transition(app.id)]
+        context = context_without_journal("", self.connections.ports, {"target": self._connect("target")}, plan)
+        for inventory in _inventories(apps, self.journal):
+            for step in fence_host_paths(inventory) if clusters_of(inventory.platforms)[1].gitops.name != ARGOCD else ():
+                if not context.exists(ref := step.ref(context)):
+                    change = Change(ref, None, {}, step.sent_only(replace(context, inventory=inventory)))
+                    self._fences[Place("target", ObjectKey(ref.kind, "", ref.name))] = change
+        self.findings.fences += self._fences
+        self.findings.to_repair += self._fences
 
     def _connect(self, side: str) -> Kube:
         if side not in self._kubes:
@@ -188,11 +215,23 @@ class Repairs:
     def apply(self) -> None:
         for place in self.findings.to_repair:
             try:
-                has_worked = any(self._try_to_repair(place) for _ in range(_ATTEMPTS))
+                repair = self._try_to_create if place in self._fences else self._try_to_repair
+                has_worked = any(repair(place) for _ in range(_ATTEMPTS))
             except MigrateError as error:
                 error.safe = f"The repair has stopped after {count(len(self.findings.repaired), 'object')}. You can repeat it."
                 raise
             (self.findings.repaired if has_worked else self.findings.refused).append(place)
+
+    def _try_to_create(self, place: Place) -> bool:
+        kube = self._kubes[place.side]
+        try:
+            kube.send(self._fences[place], Observation(None), f"repair:{place.key}#{next(_NUMBERS)}")
+        except NoReply as error:
+            raise Unreachable(f"{place.key.kind} {place.key.name} may not have been created", why=str(error), hint=COMMAND) from None
+        except SendError as error:
+            if isinstance(error, SendRefused) and not kube.can_i(verb="create", kind=place.key.kind)["allowed"]:
+                raise Refused(f"the repair may not create a {place.key.kind} on Talos", hint=_AS_ADMINISTRATOR) from None
+        return kube.raw(*place.key) is not None
 
     def _try_to_repair(self, place: Place) -> bool:
         """The operator can have taken long to answer, so the object is read again."""

@@ -10,6 +10,7 @@ import yaml
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.journal import read
 from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.moves.recipes import stop_and_start
 from tests.long.moves.test_rollbacks_end import switch_off
 from tests.support.lab_operator import lab_operator
 
@@ -75,6 +76,27 @@ def test_copied_folder_has_its_fence_until_the_rollback(tmp_path, state):
         rolled_back = operator.run_command("rollback", "app", "notes", "--to", "planned", "-y")
         assert rolled_back.code == 0, rolled_back
         assert fences() == []
+
+
+def test_repair_gives_a_committed_app_the_fence_that_it_lacks(tmp_path, monkeypatch):
+    def repair(*options, status=0):
+        result = operator.run_command("doctor", "--repair", *options, "-o", "json")
+        assert result.code == status, result
+        return json.loads(result.out)
+
+    places = home_and_world(tmp_path, "attic", WORLDS["folder"], notes={"method": "copy", "soak": "1s"})
+    with lab_operator(tmp_path, places["world"], places["home"]) as operator:
+        with monkeypatch.context() as like_0_5_0:
+            like_0_5_0.setattr(stop_and_start, "fence_host_paths", lambda _: [])
+            assert operator.run_command("advance", "app", "notes", "--to", "protected", "-y").code == 0
+            assert repair()["toRepair"] == []
+            operator.wait(300)
+            assert operator.run_command("advance", "app", "notes", "-y").code == 0
+        missing = repair(status=2)["toRepair"]
+        assert [place["name"] for place in missing] == ["host-path-fence-notes.notes"] * 2
+
+        assert repair("-y")["repaired"] == missing
+        assert repair()["toRepair"] == []
 
 
 @pytest.mark.parametrize(("case", "exported"), [("share", "notes"), ("folder", "notes-srv-notes")])

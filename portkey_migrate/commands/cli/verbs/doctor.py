@@ -25,7 +25,7 @@ def command(shared: run_command.SharedOptions, *, repair: bool) -> int:
     It needs no journal, asks nothing, changes nothing, and waits a few seconds at most for each system. Exit 3 if something does not work.
 
     With --repair, it hands the fields that `migrate` still manages to kubectl, Helm, Flux and Argo CD, and lists the removed settings that are
-    still in effect. It shows the objects and asks first. It also works without K3s, and after `migrate finish`.
+    still in effect. It creates the missing fence of a copied hostPath. It asks first, and also works without K3s and after `migrate finish`.
     """
     if repair:
         return _repair(shared)

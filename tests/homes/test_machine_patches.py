@@ -176,6 +176,32 @@ def test_setting_in_the_owners_patch_replaces_a_flag(load):
     assert result_of(home, OPTIONS)["verdict"] == "ok"
 
 
+@pytest.mark.parametrize(
+    ("words", "verdict"),
+    [("--etcd-s3", "block"), ("--selinux", "block"), ("--default-runtime=nvidia", "block"), ("--selinux=false --default-runtime=crun", "ok")],
+)
+def test_feature_of_k3s_that_ends_is_a_known_loss(load, words, verdict):
+    home = load("boards")
+    node(home, "attic")["metadata"]["annotations"] = annotations(*words.split())
+    home.init()
+    result = result_of(home, OPTIONS)
+    assert result["verdict"] == verdict
+    if verdict == "block":
+        accept(home, result)
+        assert result_of(home, OPTIONS)["verdict"] == "ok"
+
+
+def test_drop_in_of_the_kubelet_blocks_until_a_patch_has_its_settings(load):
+    home = load("boards")
+    lines = ("00-k3s-defaults.conf:clusterDomain: cluster.local", "50-own.conf:kind: KubeletConfiguration", "50-own.conf:seccompDefault: true")
+    files = "".join(f"/var/lib/rancher/k3s/agent/etc/kubelet.conf.d/{line}\n" for line in lines)
+    home.ssh = lambda name, line: files if name == "porch" and "kubelet.conf.d" in line else None
+    home.init()
+    assert result_of(home, OPTIONS)["why"].endswith("Talos does not get seccompDefault from the kubelet's drop-in files on porch")
+    add_patch(home, "machine: {kubelet: {extraConfig: {seccompDefault: true}}}")
+    assert result_of(home, OPTIONS)["verdict"] == "ok"
+
+
 def test_taint_of_a_control_plane_is_a_known_loss(load):
     home = load("boards")
     node(home, "attic")["spec"] = {"taints": [{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}]}

@@ -81,7 +81,7 @@ FINDINGS: dict[str, Row] = {
     "separate-copies": Loss("the changes to a copied directory, for another PVC or mount that does not write to it", "that PVC or workload"),
     "dhcp": Loss("a DHCP server that stops with a node", "workload or program"),
     "emmc": Loss("the way back to K3s, on a board whose eMMC has K3s and is overwritten for Talos", ""),
-    "k3s-options": Loss("K3s flags that no patch has, or the taints of control planes; one line counts for all nodes", "option"),
+    "k3s-options": Loss("K3s options that Talos does not get, or the taints of control planes; one line counts for all nodes", "option"),
     "address-as-host": Loss("a route whose host is the IP address of a node that leaves K3s", "IP address"),
     "networks": Loss("a setting that names a CIDR or an IP address of K3s that is different on Talos", "CIDR or IP address"),
     "unhealthy": Risk("an object that is ready on K3s and not on Talos", "object"),

@@ -177,6 +177,8 @@ def _firmware(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Result:
 @command(r"grep -sH '' /proc/\d+/(?P<what>cgroup) .*\|\| true")
 @command(r"\{ error=\$\(\{ for engine in (?P<what>docker) podman; .+")
 @command(r"for (?P<what>unit) in /etc/systemd/system/.+; done")
+@command(r"grep -sH '' \S+/(?P<what>kubelet)\.conf\.d/\*\.conf \|\| true")
+@command(r"for table in .+/net/(?P<what>udp)\); .+; true")
 @command(r"timeout 20 (?P<what>du) .+ \|\| true")
 @command(r"grep -sH '' /etc/rancher/k3s/(?P<what>registries)\.yaml \|\| true")
 def _fixed_output(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Result:

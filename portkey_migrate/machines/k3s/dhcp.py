@@ -12,14 +12,14 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import CheckResult
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.pods import apps_of_pod
 from portkey_migrate.inspection.network.dhcp_servers import serves_dhcp
 from portkey_migrate.inspection.nodes.placement import place, places_of
 from portkey_migrate.inspection.workloads.in_containers import live_entries
 from portkey_migrate.machines.drain import may_wait
 from portkey_migrate.systems.k3s.hosts import hosts_of
-from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, read_listeners
+from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, has_pod, read_groups_with_udp_port, read_listeners
 
 _PORT = 67
 _REMEDY = "let your router serve DHCP meanwhile, with the same reservations, and turn it off here (docs/guides/convert-a-node.md#your-dhcp-server)"
@@ -28,7 +28,8 @@ _REMEDY = "let your router serve DHCP meanwhile, with the same reservations, and
 def stopped_servers(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
     """A result for each DHCP server that would be down when this machine starts Talos."""
     listeners = [*_listeners(context, node, address, hardware)]
-    pods = [pod for pod in context.list("source", "Pod") if _is_server(context, pod, listeners)]
+    groups = read_groups_with_udp_port(partial(hosts_of(context).output, f"{node.name}@{address}"), _PORT)
+    pods = [pod for pod in context.list("source", "Pod") if _is_server(context, pod, listeners) or _listens_in_its_network(context, pod, groups)]
     is_evening = context.plan.moves_at_once
     for pod in pods if is_evening else _stopped_by_drain(context, node, pods):
         apps = apps_of_pod(context, "source", pod)
@@ -63,6 +64,18 @@ def _is_server(context: Context, pod: Object, listeners: Sequence[Listener]) -> 
         return False
     programs = running_programs(pod["spec"], live_entries(context, "source", pod["metadata"]["namespace"]))
     return any(listener.belongs_to(pod) for listener in listeners) or any(map(serves_dhcp, programs))
+
+
+def _listens_in_its_network(context: Context, pod: Object, groups: str) -> bool:
+    """Requests from the LAN reach such a Pod through a `hostPort`, a Service or a second network interface."""
+    if pod["spec"].get("hostNetwork") or not has_pod(groups, pod):
+        return False
+    meta = ObjectMeta(pod)
+    ports = [port.get("hostPort") for container in pod["spec"]["containers"] for port in container.get("ports") or ()]
+    for service in context.list("source", "Service", meta.namespace):
+        selector = service["spec"].get("selector") or {}
+        ports += [port["port"] for port in service["spec"].get("ports") or ()] if selector and selector.items() <= meta.labels.items() else []
+    return _PORT in ports or "k8s.v1.cni.cncf.io/networks" in meta.annotations
 
 
 def _stopped_by_drain(context: Context, node: Node, servers: Sequence[Object]) -> list[Object]:

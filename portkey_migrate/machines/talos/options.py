@@ -1,6 +1,7 @@
 """Compares the flags and the taints of K3s' machines with what their files for Talos say."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from portkey_migrate.core.checks import check
@@ -12,31 +13,45 @@ from portkey_migrate.core.model import Node, Plan
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, ok, worst_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.nodes.k3s_servers import own_taints
+from portkey_migrate.inspection.nodes.k3s_servers import own_taints, service_of
 from portkey_migrate.inspection.nodes.on_talos import kept_taints
 from portkey_migrate.inspection.nodes.talos_nodes import patch_lines
 from portkey_migrate.machines.talos.discovery import CONTROL_PLANE
+from portkey_migrate.machines.talos.installation import k3s_machines
+from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.k3s.k3s_service import read_kubelet_settings
+from portkey_migrate.systems.k3s.node_options import options_of
 from portkey_migrate.systems.talos import flags
 from portkey_migrate.systems.talos.documents import documents_of
 from portkey_migrate.systems.talos.flags import Flag
 
 _LOSS = "k3s-options"
 _TAINT = "node-taint"
+_DROP_INS = "kubelet.conf.d"
+_DECIDED_ELSEWHERE = ("maxPods", "resolvConf", "failSwapOn", "protectKernelDefaults")
+#: The options of K3s itself without which a backup, a protection or an app ends: what K3s does, and what replaces it.
+_FEATURES = {
+    "etcd-s3": ("uploads snapshots of etcd", " Schedule `talosctl etcd snapshot` instead"),
+    "selinux": ("confines containers with SELinux", ""),
+    "default-runtime": ("starts all Pods with another container runtime", " Workloads that need it must name it as `runtimeClassName`"),
+    "image-credential-provider-config": ("gets registry logins from a plugin", " It needs `machine.kubelet.credentialProviderConfig`"),
+}
 #: The Nodes of K3s by their names.
 _Nodes = Mapping[str, Mapping[str, Any]]
 
 
 @check(
     real_case="test_talos_installation.py::test_patches_of_init_reach_the_installed_machine",
-    reads=("source",),
+    reads=("hosts", "source"),
     sources="facts/k3s#options-of-a-node, facts/talos#flags-of-kubernetes",
     settled_by=("node",),
 )
 def talos_gets_the_options(context: Context) -> CheckResult:
-    """The patches give each node the flags that K3s passes to Kubernetes, and no control plane taint is lost unnoticed."""
+    """The patches give each node the settings that K3s passes to Kubernetes, and no feature of K3s or control plane taint is lost unnoticed."""
     on_k3s = {node["metadata"]["name"]: node for node in context.list("source", "Node")}
     ahead = [node for node in context.plan.nodes.values() if not context.migration.reached(f"node/{node.name}", "installed")]
-    return worst_of([*_lost_flags(context, ahead, on_k3s), *_lost_taints(context, ahead, on_k3s)], ok("Talos gets the options of K3s"))
+    lost = [*_lost_flags(context, ahead, on_k3s), *_lost_drop_ins(context), *_lost_features(context, on_k3s), *_lost_taints(context, ahead, on_k3s)]
+    return worst_of(lost, ok("Talos gets the options of K3s"))
 
 
 def described(found: Sequence[Flag]) -> str:
@@ -66,6 +81,25 @@ def _patch_for(lost: Sequence[Flag]) -> Iterator[Fix]:
         yield FileEdit("put those that you need, with their values from K3s, into a file of `target.machines.patches` in phases/migration.yaml:")
         yield from patch_lines(document)
     yield Fix("A flag that names a file needs that file too: docs/guides/convert-a-node.md#k3s-flags")
+
+
+def _lost_drop_ins(context: Context) -> Iterator[CheckResult]:
+    for node, address, hardware in k3s_machines(context):
+        if hardware.unread:  # the checks of its conversion say why
+            continue
+        read = partial(hosts_of(context).output, f"{node.name}@{address}")
+        keys = read_kubelet_settings(read, node.name, service_of(context, node.name).data_dir)
+        documents = documents_of(node, context.plan)
+        if lost := [key for key in keys if key not in _DECIDED_ELSEWHERE and not flags.is_set(Flag(flags.KUBELET, key, ""), documents)]:
+            what = f"Talos does not get {listed(lost, 3)} from the kubelet's drop-in files on {node.name}"
+            yield _report(context, _DROP_INS, what, FileEdit("put those that you need below `machine.kubelet.extraConfig` in a patch"))
+
+
+def _lost_features(context: Context, on_k3s: _Nodes) -> Iterator[CheckResult]:
+    of_nodes = [options_of(node) for node in on_k3s.values()]
+    for option, (what, instead) in _FEATURES.items():
+        if any(options.get(option, ["false"])[-1] not in ("false", "", "runc", "crun") for options in of_nodes):
+            yield _report(context, option, f"K3s {what} ({option}), and `migrate` does not set that up on Talos.{instead}".removesuffix("."))
 
 
 def _lost_taints(context: Context, machines: Sequence[Node], on_k3s: _Nodes) -> Iterator[CheckResult]:

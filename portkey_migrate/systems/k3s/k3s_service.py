@@ -19,6 +19,7 @@ from portkey_migrate.systems.output import not_understood, parsing
 DATA_DIR, CONFIG_FILE = "/var/lib/rancher/k3s", "/etc/rancher/k3s/config.yaml"
 #: The name of the files that `migrate` adds to a folder of drop-ins. K3s and systemd read them in the order of their names, and the last one wins.
 DROP_IN = "zz-portkey-migrate"
+_KUBELET_FILES_OF_K3S = ("00-k3s-defaults.conf", "10-cli-config.conf")
 _PATH = re.compile(r"/[A-Za-z0-9._/-]+")
 _URL = re.compile(r"https://[\w.:\[\]-]+/?", re.ASCII)
 _COMMAND_LINE = re.compile(r"argv\[\]=(.*) ; ignore_errors=")
@@ -147,12 +148,22 @@ def _configuration(read: Read, machine: str, config_file: str) -> dict[str, tupl
     return {str(key): (str(value or ""), path) for path, document in files.items() for key, value in document.items()}
 
 
+def read_kubelet_settings(read: Read, machine: str, data_dir: str) -> list[str]:
+    """The keys in the owner's drop-ins for the kubelet. K3s writes its defaults there too, and copies of the files that its flags name."""
+    files = _files(read, [f"{checked_path(data_dir)}/agent/etc/kubelet.conf.d/*.conf"])
+    own = {path: text for path, text in files.items() if PurePosixPath(path).name not in _KUBELET_FILES_OF_K3S}
+    return sorted({str(key) for settings in _mappings(own, machine).values() for key in settings} - {"apiVersion", "kind"})
+
+
 def read_mappings(read: Read, machine: str, file: str, *drop_ins: str) -> dict[str, Mapping[str, Any]]:
     """The content of each of these YAML files that exists, in the order of their paths."""
+    files = _files(read, (checked_path(file), *drop_ins))
+    return _mappings({path: text for path, text in files.items() if path == file or path.lower().endswith((".yaml", ".yml"))}, machine)
+
+
+def _mappings(files: Mapping[str, str], machine: str) -> dict[str, Mapping[str, Any]]:
     values = {}
-    for path, text in sorted(_files(read, (checked_path(file), *drop_ins)).items()):
-        if path != file and not path.lower().endswith((".yaml", ".yml")):
-            continue
+    for path, text in sorted(files.items()):
         try:
             document = yaml.safe_load(text) or {}
         except yaml.YAMLError:

@@ -36,7 +36,7 @@ class Listener(NamedTuple):
     control_groups: str
 
     def belongs_to(self, pod: Mapping[str, Any]) -> bool:
-        return f"pod{pod['metadata'].get('uid')}" in self.control_groups.replace("_", "-")  # systemd's names have no dashes
+        return has_pod(self.control_groups, pod)
 
 
 class Container(NamedTuple):
@@ -44,6 +44,16 @@ class Container(NamedTuple):
 
     name: str
     ports: frozenset[int]  # on the node
+
+
+def has_pod(control_groups: str, pod: Mapping[str, Any]) -> bool:
+    return f"pod{pod['metadata'].get('uid')}" in control_groups.replace("_", "-")  # systemd's names have no dashes
+
+
+def read_groups_with_udp_port(read: Read, port: int) -> str:
+    """The control groups of all processes in whose network namespace this UDP port is open. `ss` shows only the network of the node."""
+    tables = f"grep -lsE '^ *[0-9]+: [0-9A-F]+:{port:04X} ' /proc/[0-9]*/net/udp"
+    return read(f'for table in $({tables}); do cat "${{table%/net/udp}}/cgroup" 2>/dev/null; done; true')
 
 
 def whole_output(read: Read, line: str) -> str:

@@ -26,12 +26,12 @@ def pi_hole(active):
     return {"name": "main", "image": "pihole/pihole:2026.02.0", "env": variables, "ports": [{"containerPort": 67, "protocol": "UDP"}]}
 
 
-def home_with(active="true", *, is_bound=True, is_evening=False):
+def home_with(active="true", *, is_bound=True, is_evening=False, **of_pod):
     """Pi-hole runs on the agent metal1, which has to go first."""
     agent = server("metal1")
     agent["metadata"]["labels"] = {"kubernetes.io/hostname": "metal1"}
     labels = {"app": "pihole"}
-    spec = {"containers": [pi_hole(active)], "hostNetwork": True, "nodeSelector": agent["metadata"]["labels"] if is_bound else {}}
+    spec = {"containers": [pi_hole(active)], "hostNetwork": True, "nodeSelector": agent["metadata"]["labels"] if is_bound else {}, **of_pod}
     template = {"metadata": {"labels": labels}, "spec": spec}
     workload = make_object("StatefulSet", "pihole", "pihole", spec={"replicas": 1, "selector": {"matchLabels": labels}, "template": template})
     pod = make_object("Pod", "pihole-0", "pihole", owner=("StatefulSet", "pihole"), spec={**spec, "nodeName": "metal1"}, status={"phase": "Running"})
@@ -64,6 +64,13 @@ def test_init_and_the_check_name_a_server_that_stops(tmp_path, home, is_stopped)
     found = home_with(**home)
     assert any("pihole serves DHCP" in warning for warning in left_out(found)) == is_stopped
     assert [result.verdict for result in results(context_of(found, tmp_path))] == ["block"] * is_stopped
+
+
+@pytest.mark.parametrize(("host_port", "verdicts"), [(67, ["block"]), (None, [])])
+def test_server_in_the_network_of_its_pod_is_found_if_the_lan_reaches_it(tmp_path, host_port, verdicts):
+    container = {"name": "main", "image": "technitium/dns-server", "ports": [{"containerPort": 67, "hostPort": host_port, "protocol": "UDP"}]}
+    context = context_of(home_with(hostNetwork=False, containers=[container]), tmp_path)
+    assert [result.verdict for result in results(context)] == verdicts
 
 
 def test_server_that_was_turned_on_in_its_web_interface_and_each_way_on(tmp_path):

@@ -35,6 +35,7 @@ from portkey_migrate.apps.secrets import sealing_keys
 from portkey_migrate.apps.secrets import steps as secrets_steps
 from portkey_migrate.apps.workloads import (
     admission,
+    api_extensions,
     cron_jobs,
     host_paths,
     images,
@@ -44,6 +45,7 @@ from portkey_migrate.apps.workloads import (
     next_pods,
     placeholders,
     running_app,
+    scalers,
     scaling,
     start_obstacles,
     sysctls,
@@ -116,6 +118,7 @@ MODULES = (
     after_start, secrets_checks, secrets_steps, health, later_settings, sealing_keys, token_reviews, temporary_values, usb_node,
     charts_check, passwords, flux_folders, ownership, give_to_helm, platform_checks, platform_steps,
     next_pods,
+    api_extensions, scalers,
     start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
     digest_fence, pins_restart, pins_tags, finished_jobs,
     # traffic

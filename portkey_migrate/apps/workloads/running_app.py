@@ -1,23 +1,21 @@
-"""Checks of the running app: whether it matches the plan and its method, whether it serves, and whether K3s can do without it."""
+"""Checks of the running app: whether it matches the plan and its method, whether it serves, and whether K3s deploys it."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.apps.workloads.scaling import replicas_now
 from portkey_migrate.core.checks import NO_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.programs import programs_of
-from portkey_migrate.core.cluster.selectors import selects_labels
-from portkey_migrate.core.cluster.workloads import is_off, is_on, is_selected, pod_spec, pod_template_labels, stopped_fields, wanted_pods
-from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.cluster.workloads import is_off, is_on, pod_spec, stopped_fields, wanted_pods
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, arguments, file_lines
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, matches, products, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed, shell_line
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.core.text import shell_line
 from portkey_migrate.inspection.nodes.node_liveness import on_lost_nodes
 from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.inspection.storage.nfs import share_of, shares_of_pod
@@ -191,79 +189,3 @@ def pods_are_ready(context: Context, side: str) -> CheckResult:
         fix = "let it select a node that is ready, or roll back the node that it ran on"
         return warn(f"no ready {CLUSTERS[side]} node runs DaemonSet {', '.join(without_node)}", fix, value=ready, cluster=side)
     return ok(f"{ready} Pods are ready on {CLUSTERS[side]}", value=ready, cluster=side)
-
-
-# ---- webhooks and aggregated APIs ----
-# A move stops an app that extends the API server of K3s, and the API server keeps calling it.
-
-_CONFIGURATIONS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
-_IGNORE = "until the app has moved, set the webhook's `failurePolicy` to Ignore on K3s, and in Git or the values of its chart"
-_DELETE = "once the app has stopped on K3s, delete the APIService there. Save it first, because a rollback does not create it again"
-
-
-@check(
-    real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
-    reads=("source",),
-    sources="facts/kubernetes#webhooks-without-a-server, facts/kubernetes#discovery",
-    settled_by=("time",),
-)
-def api_server_works_without_the_app(context: Context) -> CheckResult:
-    """The app serves no admission webhook or aggregated API on which other requests depend. It blocks if its own Pods could not be created."""
-    webhooks = [
-        (f"{webhook['name']} of {kind} {configuration['metadata']['name']}", webhook)
-        for kind in _CONFIGURATIONS
-        for configuration in _list(context, kind)
-        for webhook in configuration.get("webhooks") or ()
-        if webhook.get("failurePolicy") != "Ignore" and _is_served_by_the_app(context, value_at(webhook, "clientConfig.service"))
-    ]
-    apis = [api["metadata"]["name"] for api in _list(context, "APIService") if _is_served_by_the_app(context, value_at(api, "spec.service"))]
-    values = {"value": len(webhooks) + len(apis), "threshold": 0, "cluster": "source"}
-    if for_all_pods := [name for name, webhook in webhooks if _judges_every_pod(webhook)]:
-        return block(f"without the app, K3s would refuse every Pod, including those of a rollback: webhook {listed(for_all_pods)}", _IGNORE, **values)
-    if for_own_pods := [name for name, webhook in webhooks if _judges_own_pods(context, webhook)]:
-        return block(
-            f"once the app has stopped, K3s would refuse its Pods, so no rollback could start it: webhook {listed(for_own_pods)}", _IGNORE, **values
-        )
-    problems = {}
-    if webhooks:
-        problems[_IGNORE] = f"a cluster on which the app is stopped refuses the requests for its webhook {listed([name for name, _ in webhooks])}"
-    if apis:
-        problems[_DELETE] = f"without the app, K3s cannot list the objects of APIService {listed(apis)}, which can block the moves of other apps"
-    return warn("; ".join(problems.values()), list(problems), **values) if problems else ok("the API server needs no Service of the app", **values)
-
-
-def _list(context: Context, kind: str) -> Sequence[Object]:
-    """The role for a move of an earlier release, which has not recorded its own objects, may not list these kinds."""
-    try:
-        return () if inventory_of(context).owns_whole_namespaces else context.list("source", kind)
-    except NotServed:
-        return ()
-
-
-def _judges_every_pod(webhook: Object) -> bool:
-    is_narrowed = any(any((webhook.get(selector) or {}).values()) for selector in ("namespaceSelector", "objectSelector"))
-    return _judges_new_pods(webhook) and not is_narrowed
-
-
-def _judges_own_pods(context: Context, webhook: Object) -> bool:
-    for member in inventory_of(context).members if _judges_new_pods(webhook) else ():
-        namespace = context.get(Ref("source", "Namespace", "", member.namespace)).object
-        of_pods = pod_template_labels(member.kind, context.get(member.ref("source")).object or {})
-        labels = {"namespaceSelector": value_at(namespace, "metadata.labels") or {}, "objectSelector": of_pods}
-        if all(selects_labels(webhook.get(selector) or {}, own) for selector, own in labels.items()):
-            return True
-    return False
-
-
-def _judges_new_pods(webhook: Object) -> bool:
-    wanted = {"operations": {"CREATE", "*"}, "apiGroups": {"", "*"}, "resources": {"pods", "*", "*/*"}}
-    rules = (rule for rule in webhook.get("rules") or () if rule.get("scope") != "Cluster")
-    has_rule = any(all(not values.isdisjoint(rule.get(field) or ()) for field, values in wanted.items()) for rule in rules)
-    return has_rule and not webhook.get("matchConditions")
-
-
-def _is_served_by_the_app(context: Context, service: Object | None) -> bool:
-    """Whether a Service on the source selects Pods of the app."""
-    members = [member for member in inventory_of(context).members if member.namespace == value_at(service, "namespace")]
-    found = context.get(Ref("source", "Service", service["namespace"], service["name"])).object if service and members else None
-    return found is not None and any(is_selected(member.kind, context.get(member.ref("source")).object or {}, found) for member in members)

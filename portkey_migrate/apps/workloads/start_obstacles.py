@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator
 from itertools import pairwise
 
+from portkey_migrate.apps.workloads.scalers import FOR_THE_MOVE, PAUSED, scaled_objects
 from portkey_migrate.apps.workloads.scaling import replicas_now
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -21,7 +22,6 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: In the name of a setting: a login server whose keys are read at the start, or something that is awaited.
 _CALLED_AT_START = re.compile("issuer|discovery|well.known|jwks|authority|provider.?ur[il]|wait|curl|wget", re.IGNORECASE)
-_PAUSED = "autoscaling.keda.sh/paused"
 
 
 @check(needs_target=False, real_case="test_starts.py::test_scaled_app_moves_and_returns", sources="facts/kubernetes#scalers", settled_by=("time",))
@@ -32,15 +32,17 @@ def scalers_are_paused(context: Context) -> CheckResult:
 
 def _scalers(context: Context) -> Iterator[CheckResult]:
     inventory, is_prepared = inventory_of(context), context.has_target and context.migration.reached(context.subject, "prepared")
-    keys = [key for key in map(ObjectKey.parse, inventory.owned) if key.kind == "ScaledObject.keda.sh"]
+    keys = scaled_objects(inventory)
     for ref in (key.ref(side) for key in keys for side in (("source", "target") if is_prepared else ("source",))):
         scaler, name = context.get(ref).object, f"ScaledObject {ref.name} on {CLUSTERS[ref.system]}"
         annotations = value_at(scaler, "metadata.annotations") or {}
-        if scaler and (annotations.get(_PAUSED) != "true" or f"{_PAUSED}-replicas" in annotations):
-            pause = Fix(to_copy=_command_for(context, ref, "annotate", "--overwrite", f"{_PAUSED}=true", f"{_PAUSED}-replicas-"))
+        if scaler and (annotations.get(PAUSED) != "true" or f"{PAUSED}-replicas" in annotations):
+            settings = (f"{PAUSED}=true", f"{PAUSED}-replicas-", f"{FOR_THE_MOVE}=true")
+            pause = Fix(to_copy=_command_for(context, ref, "annotate", "--overwrite", *settings))
             yield block(f"{name} lets KEDA start and stop the app during its move", pause)
-        elif scaler and ref.system == "target":
-            yield warn(f"{name} stays paused until you remove its annotation {_PAUSED}, after the move")
+        elif scaler and ref.system == "target" and FOR_THE_MOVE not in annotations:
+            mark = Fix("if the move should end that pause", _command_for(context, ref, "annotate", f"{FOR_THE_MOVE}=true"))
+            yield warn(f"{name} stays paused after the move, as it is on K3s", mark)
     for member in inventory.members if is_prepared and not context.migration.reached(context.subject, "started") else ():
         if f"scale-up:target/{member.label}" not in context.changes and (replicas := replicas_now(context, member.ref("target"))):
             stop = Fix(to_copy=_command_for(context, member.ref("target"), "scale", "--replicas=0"))

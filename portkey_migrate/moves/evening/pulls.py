@@ -87,7 +87,7 @@ class AskRegistries(MakePlaceholder):
     sources="facts/kubernetes#placeholders",
 )
 def registries_have_the_images(context: Context) -> CheckResult:
-    """In an all-at-once migration: a kubelet on K3s pulls each image of the app from its registry."""
+    """A kubelet on K3s pulls each image of the app from its registry. In a rolling migration, only those that an operator's Pods always pull."""
     results = [step.answer(context) for step in ask_registries(inventory_of(context))]
     pending = [result for result in results if result.verdict == "not-yet"]
     return pending[0] if pending else worst_of(results, skip("the app has no Pod"))
@@ -96,11 +96,13 @@ def registries_have_the_images(context: Context) -> CheckResult:
 def images_to_pull(context: Context, member: Member) -> dict[str, str]:
     """What to ask the registry for → the image as the workload names it. A pinned workload gets the digests that it runs."""
     digests = _tags_in_use(context)
+    is_rolling = not context.plan.moves_at_once
     if member.kind in BUILT_IN or has_data(inventory_of(context)):
         digests |= digests_of(context.pods(member.ref("source"), ended=True))
     images = {}
     for spec in specs_of(context, member):
-        for image in (container["image"] for container in containers_of(spec) if not is_from_disk(context, member, container)):
+        containers = [container for container in containers_of(spec) if not is_rolling or container.get("imagePullPolicy") == "Always"]
+        for image in (container["image"] for container in containers if not is_from_disk(context, member, container)):
             images[f"{image}@{digests[image]}" if image in digests and not digest(image) else image] = image
     return images
 
@@ -115,8 +117,9 @@ def _tags_in_use(context: Context) -> dict[str, str]:
 
 
 def ask_registries(inventory: AppInventory) -> list[AskRegistries]:
+    """In a rolling migration, the other workloads have placeholders on Talos, and start without a registry."""
     operated = [member for member in inventory.members if member.kind not in BUILT_IN]
-    members = [] if inventory.installed else [*starting_members(inventory), *operated]
+    members = [] if inventory.installed else [*(() if inventory.moves_alone else starting_members(inventory)), *operated]
     return [AskRegistries("source", "first", member.kind, member.namespace, member.name, 0) for member in members]
 
 

@@ -12,6 +12,7 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.platform.installation import downloads
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
+from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.apps.workloads.usb_node import select_usb_node
 from portkey_migrate.core.cluster.names import FENCE
@@ -156,6 +157,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "routed": [*ask_name_server(inventory), Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],
         "protected": [
             *(target.gitops.create_backup(inventory) if inventory.backups else []),
+            *resume_scalers(inventory),
             *ownership.return_on_talos(inventory),
             *([Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),

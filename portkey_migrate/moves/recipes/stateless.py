@@ -5,6 +5,7 @@ Its CronJobs are handed over last, in both directions, and are never active on b
 
 from portkey_migrate.apps.fence import open_fence, release_fence
 from portkey_migrate.apps.gitops import platforms
+from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.items import Check, Confirm, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory
@@ -57,6 +58,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.carry_last_runs("target", inventory),
             *scale("target", cron_jobs, up=True),
             *callers.after_move(inventory),
+            *resume_scalers(inventory),
             *ownership.return_on_talos(inventory),
             *arrival.say_where_names_lead(inventory),
         ],
@@ -81,6 +83,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": [
             *pause_target_again(inventory),
+            *undo(resume_scalers(inventory)),
             *undo(release_fence(inventory)),
             *callers.before_rollback(inventory),
             *arrival.use_local_images("source", inventory),

@@ -10,6 +10,7 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace, delete_namespa
 from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.volsync import SafetyBackup
+from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import Scale, Suspend, scale
 from portkey_migrate.apps.workloads.usb_node import select_usb_node
 from portkey_migrate.core.cluster.workloads import is_stateful_set
@@ -23,6 +24,7 @@ from portkey_migrate.data.databases.dumps import DumpDatabase, TryDump
 from portkey_migrate.data.volumes.host_path_fence import fence_host_paths
 from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
 from portkey_migrate.machines.proxmox.usb import MapUsbDevice, carry_to_k3s, carry_to_talos
+from portkey_migrate.moves.evening.pulls import ask_registries, try_pulls
 from portkey_migrate.moves.recipes import arrival, ownership
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
@@ -115,6 +117,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.compare_images(inventory),
             *back_up(inventory),
             *count_and_dump(app, inventory),
+            *try_pulls(inventory),
             *replication.follow(inventory, "target"),
             *arrival.try_pods(inventory, "again", meanwhile=volumes.copy(inventory, "source", "again")),
             *volumes.check_copy_back(inventory),
@@ -168,6 +171,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *traffic.after_downtime("target"),
             *volumes.end_copies(inventory, "last"),
             *(target.gitops.create_backup(inventory) if inventory.backups else []),
+            *resume_scalers(inventory),
             *ownership.return_on_talos(inventory),
             *([Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
@@ -195,6 +199,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": [
             *pause_target_again(inventory),
+            *undo(resume_scalers(inventory)),
             *undo(release_fence(inventory)),
             *callers.before_rollback(inventory),
             *replication.follow(inventory, "source"),
@@ -231,6 +236,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
             *volumes.end_copies(inventory, "last", sender="target"),
             *arrival.remove_placeholders(inventory, "again"),
+            *undo(ask_registries(inventory)),
             *arrival.remove_placeholders_of_commit(inventory),
             *arrival.restore_own_images("target", inventory),
             *volumes.of_replicas(ReleaseCopy, inventory),

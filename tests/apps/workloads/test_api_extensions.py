@@ -12,7 +12,8 @@ PODS = {"operations": ["CREATE"], "apiGroups": [""], "resources": ["pods"]}
 
 
 def run(clusters, extension):
-    clusters.inventory = replace(clusters.inventory, owned=("Deployment/speedtest/speedtest",))
+    clusters.inventory = replace(clusters.inventory, owned=("Deployment/speedtest/speedtest", "ClusterRoleBinding//speedtest"))
+    clusters.source.put(make_object("Namespace", "mail", "", metadata={"name": "mail", "labels": {"scan": "yes"}}))
     clusters.source.put(extension)
     return check_by_id("api-server-works-without-the-app").run(clusters.context())
 
@@ -23,10 +24,11 @@ def run(clusters, extension):
     [
         ({}, "block"),
         ({"namespaceSelector": {}, "rules": [{"operations": ["*"], "apiGroups": ["*"], "resources": ["*"]}]}, "block"),
-        ({"namespaceSelector": {"matchLabels": {"inject": "yes"}}}, "warn"),
+        ({"namespaceSelector": {"matchLabels": {"inject": "yes"}}}, "ok"),
+        ({"namespaceSelector": {"matchLabels": {"scan": "yes"}}}, "block"),
         ({"namespaceSelector": {"matchExpressions": [{"key": "off", "operator": "DoesNotExist"}]}}, "block"),
-        ({"matchConditions": [{"name": "few", "expression": "false"}]}, "warn"),
-        ({"rules": [{**PODS, "operations": ["DELETE"]}, {**PODS, "resources": ["services"]}]}, "warn"),
+        ({"matchConditions": [{"name": "few", "expression": "false"}]}, "block"),
+        ({"rules": [{**PODS, "operations": ["DELETE"]}, {**PODS, "resources": ["services"]}]}, "block"),
         ({"failurePolicy": "Ignore"}, "ok"),
         ({"clientConfig": {"url": "https://hook.example"}}, "ok"),
         ({"clientConfig": {"service": {**SERVICE, "name": "neighbour"}}}, "ok"),
@@ -42,6 +44,15 @@ def test_webhook_is_named_if_requests_fail_without_the_app(clusters, kind, setti
 def test_aggregated_api_is_named_if_the_app_serves_it(clusters):
     assert run(clusters, make_object("APIService", "v1.apps", "", spec={})).verdict == "ok"
     result = run(clusters, make_object("APIService", "v1.speed.example", "", spec={"service": SERVICE}))
-    assert result.verdict == "warn"
+    assert result.verdict == "block"
     assert "APIService v1.speed.example" in result.message
     assert "delete the APIService" in result.fix
+
+
+@pytest.mark.parametrize(("service", "versions", "verdict"), [("speedtest", 2, "block"), ("speedtest", 1, "ok"), ("neighbour", 2, "ok")])
+def test_conversion_webhook_is_a_loss_if_its_crd_has_several_versions(clusters, service, versions, verdict):
+    conversion = {"strategy": "Webhook", "webhook": {"clientConfig": {"service": {**SERVICE, "name": service}}}}
+    spec = {"conversion": conversion, "versions": [{"name": f"v{n + 1}"} for n in range(versions)]}
+    result = run(clusters, make_object("CustomResourceDefinition", "runs.speed.example", "", spec=spec))
+    assert result.verdict == verdict
+    assert result.fix.endswith(":api-extensions:runs.speed.example") == (verdict == "block")

@@ -7,13 +7,15 @@ import pytest
 from portkey_migrate.apps.fence import close_fence
 from portkey_migrate.apps.fence_policy import BINDING, POLICY
 from portkey_migrate.apps.workloads.running_app import app_runs_on_source
+from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_its_hosts, awaited_jobs_are_on_target, scalers_are_paused
 from portkey_migrate.core.cluster.names import fence_label, fence_policy_name
-from portkey_migrate.core.model import Change, Member
+from portkey_migrate.core.model import Change, Member, Observation, unflatten
 from portkey_migrate.core.model.inventory import BY_POLICY
 from portkey_migrate.data.downtime import HAS_PROBES, POD_SECONDS, downtime_fits_the_limit, start_fits_the_limit
 from portkey_migrate.data.writers import source_is_quiet, target_is_quiet
+from portkey_migrate.inspection.objects.metadata import carried_metadata
 from portkey_migrate.inspection.workloads.pod_problems import explain
 from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest, website, workload
@@ -22,6 +24,7 @@ from tests.support.vaultwarden import INVENTORY, NAME, clusters, make_object, po
 
 __all__ = ["clusters"]
 PAUSED = {"autoscaling.keda.sh/paused": "true"}
+FOR_THE_MOVE = PAUSED | {"portkey.dev/paused-for-move": "true"}
 MEMBER = INVENTORY.members[0]
 
 
@@ -38,6 +41,7 @@ def prepared(clusters):
         (PAUSED, {}, "block"),
         (PAUSED | {"autoscaling.keda.sh/paused-replicas": "1"}, PAUSED, "block"),
         (PAUSED, PAUSED, "warn"),
+        (FOR_THE_MOVE, FOR_THE_MOVE, "ok"),
     ],
 )
 def test_keda_has_to_be_paused_on_both_clusters(clusters, on_k3s, on_talos, verdict):
@@ -46,6 +50,15 @@ def test_keda_has_to_be_paused_on_both_clusters(clusters, on_k3s, on_talos, verd
     clusters.source.put(manifest(name, annotations=on_k3s))
     clusters.target.put(manifest(name, annotations=on_talos))
     assert scalers_are_paused(prepared(clusters)).verdict == verdict
+
+
+@pytest.mark.parametrize(("annotations", "removed"), [(FOR_THE_MOVE, 2), (PAUSED, 0)])
+def test_move_ends_only_the_pause_that_was_set_for_it(clusters, annotations, removed):
+    name = f"ScaledObject.keda.sh/{NAME}/web"
+    (step,) = resume_scalers(replace(INVENTORY, owned=(name,)))
+    copy = unflatten(carried_metadata(manifest(name, annotations=annotations)))
+    change = step.first_change(Observation(copy), clusters.context())
+    assert ([*change.before.values()], [*change.after.values()]) == (["true"] * removed, [None] * removed)
 
 
 @pytest.mark.parametrize(("replicas", "verdict"), [(0, "ok"), (1, "block")])

@@ -5,10 +5,11 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.copies.copying import CopyObject
-from portkey_migrate.core.model import Phase
+from portkey_migrate.core.model import Member, Phase
 from portkey_migrate.core.model.plan import PhaseItem
-from portkey_migrate.moves.evening.pulls import images_to_pull
+from portkey_migrate.moves.evening.pulls import AskRegistries, images_to_pull
 from portkey_migrate.moves.inventory import read_inventory
+from portkey_migrate.moves.recipes import stop_and_start
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.demanding_app import all_at_once, home_with
 from tests.support.manifests import manifest, plan, website
@@ -72,3 +73,16 @@ def test_registry_on_k3s_has_to_be_an_app_that_starts_earlier(tmp_path, registry
     context = home.context(home.inventory())
     context.migration.recorded = {f"app/{name}": read_inventory(app, home.context(), "none") for name, app in apps.items()}.get
     assert words in check_by_id("images-outlive-k3s").run(context).message
+
+
+@pytest.mark.parametrize(("policy", "asked"), [("Always", ["bot:1"]), ("IfNotPresent", [])])
+def test_rolling_move_asks_for_the_images_that_an_operators_pods_always_pull(policy, asked):
+    home = home_with()
+    operated = Member("Pad.home.example", "pad", 1, "wiki", stopped={"spec.parked": True})
+    inventory = home.inventory()
+    inventory = replace(inventory, members=(*inventory.members, operated))
+    context = home.context(inventory)
+    context.pods = lambda *_, **__: [manifest("Pod/wiki/pad-0", {"containers": [{"name": "main", "image": "bot:1", "imagePullPolicy": policy}]})]
+    assert [*images_to_pull(context, operated)] == asked
+    steps = stop_and_start.forward(home.app, inventory)["quiesced"]
+    assert [step.member for step in steps if isinstance(step, AskRegistries)] == ["pad"]

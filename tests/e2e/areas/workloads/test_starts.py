@@ -67,14 +67,18 @@ def test_slow_app_moves_and_returns(case):
 def test_scaled_app_moves_and_returns(case):
     stop = "-n jobs scale deployment jobs --replicas=0"
     pause = "-n jobs annotate scaledobject.keda.sh jobs --overwrite autoscaling.keda.sh/paused=true autoscaling.keda.sh/paused-replicas-"
+    pause += " portkey.dev/paused-for-move=true"
+    annotations = "-n jobs get scaledobject.keda.sh jobs --output=jsonpath={.metadata.annotations}"
     assert pause in case.migrate("advance app jobs -y", status=3)
     case.source.kubectl(*pause.split())
-    assert "stays paused" in case.migrate("advance app jobs --to protected -y")
+    case.migrate("advance app jobs --to protected -y")
+    assert "keda.sh/paused" not in case.target.kubectl(*annotations.split())
     assert case.served_by("http://jobs.home.arpa/") == "cellar"
 
     with scaler(case.target, "jobs"):
         case.migrate("rollback app jobs -y")
     assert case.served_by("http://jobs.home.arpa/") == "attic"
+    assert "keda.sh/paused" in case.target.kubectl(*annotations.split())
     assert case.blocking_checks("app jobs") == ["scalers-are-paused"]
     assert stop in case.migrate("advance app jobs -y", status=3)
     case.target.kubectl(*stop.split())

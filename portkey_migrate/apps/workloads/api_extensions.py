@@ -1,0 +1,116 @@
+"""Finds the webhooks and aggregated APIs that an app serves. The API server of K3s keeps calling them after the app has stopped."""
+
+from collections.abc import Iterator, Sequence
+
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.selectors import selects_labels
+from portkey_migrate.core.cluster.workloads import is_selected, pod_template_labels
+from portkey_migrate.core.errors import NotServed
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model.results import CheckResult, block, ok, worst_of
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import Object
+
+_LOSS = "api-extensions"
+_CONFIGURATIONS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
+_IGNORE = "until the app has moved, set the webhook's `failurePolicy` to Ignore on K3s, and in Git or the values of its chart"
+_DELETE = "delete the APIService on K3s before the move. Save it first, because a rollback does not create it again"
+_NO_CONVERSION = "on K3s, set `spec.conversion` of the CRD to `{strategy: None}`, and use its objects only in their stored version"
+
+
+@check(
+    real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
+    reads=("source",),
+    sources="facts/kubernetes#webhooks-without-a-server, facts/kubernetes#discovery",
+    settled_by=("time",),
+)
+def api_server_works_without_the_app(context: Context) -> CheckResult:
+    """The app serves no webhook or aggregated API on which other requests depend. No plan can accept that K3s would refuse the app's own Pods."""
+    webhooks = [
+        (f"{webhook['name']} of {kind} {configuration['metadata']['name']}", webhook)
+        for kind in _CONFIGURATIONS
+        for configuration in _list(context, kind)
+        for webhook in configuration.get("webhooks") or ()
+        if webhook.get("failurePolicy") != "Ignore" and _is_served_by_the_app(context, value_at(webhook, "clientConfig.service"))
+    ]
+    apis = [api["metadata"]["name"] for api in _list(context, "APIService") if _is_served_by_the_app(context, value_at(api, "spec.service"))]
+    values = {"value": len(webhooks) + len(apis), "threshold": 0, "cluster": "source"}
+    if for_all_pods := [name for name, webhook in webhooks if _judges_every_pod(webhook)]:
+        return block(f"without the app, K3s would refuse every Pod, including those of a rollback: webhook {listed(for_all_pods)}", _IGNORE, **values)
+    if for_own_pods := [name for name, webhook in webhooks if _judges_own_pods(context, webhook)]:
+        return block(
+            f"once the app has stopped, K3s would refuse its Pods, so no rollback could start it: webhook {listed(for_own_pods)}", _IGNORE, **values
+        )
+    results = [*_refused_requests(context, webhooks), *_unconverted_kinds(context)]
+    if apis:
+        what = f"without the app, K3s cannot answer for APIService {listed(apis)}, which stops the deletion of namespaces and can block other moves"
+        results.append(report(context, _LOSS, apis, what, _DELETE))
+    worst = worst_of(results, ok("the API server needs no Service of the app"))
+    return worst.changed(values={**worst.values, **values, "value": len(results)})
+
+
+def _refused_requests(context: Context, webhooks: Sequence[tuple[str, Object]]) -> Iterator[CheckResult]:
+    for name, webhook in webhooks:
+        if _gets_requests(context, webhook):
+            yield report(context, _LOSS, [webhook["name"]], f"without the app, K3s refuses each request for webhook {name}", _IGNORE)
+
+
+def _gets_requests(context: Context, webhook: Object) -> bool:
+    """A `namespaceSelector` does not keep the objects without a namespace from a webhook. Pods always have one."""
+    selector = webhook.get("namespaceSelector")
+    rules = webhook.get("rules") or ()
+    if not selector or not all(rule.get("scope") == "Namespaced" or rule.get("resources") == ["pods"] for rule in rules):
+        return bool(rules)
+    return any(selects_labels(selector, value_at(namespace, "metadata.labels") or {}) for namespace in context.list("source", "Namespace"))
+
+
+def _unconverted_kinds(context: Context) -> Iterator[CheckResult]:
+    """The CRDs of a cluster have megabytes, so they are read only for an app that has permissions in the API, as an operator does."""
+    inventory = inventory_of(context)
+    if not any("RoleBinding/" in name for name in (*inventory.owned, *inventory.shared)):
+        return
+    for definition in _list(context, "CustomResourceDefinition"):
+        service = value_at(definition, "spec.conversion.webhook.clientConfig.service")
+        if len(value_at(definition, "spec.versions") or ()) > 1 and _is_served_by_the_app(context, service):
+            name = definition["metadata"]["name"]
+            yield report(context, _LOSS, [name], f"without the app, K3s cannot convert the objects of CRD {name} to other versions", _NO_CONVERSION)
+
+
+def _list(context: Context, kind: str) -> Sequence[Object]:
+    """The role for a move of an earlier release, which has not recorded its own objects, may not list these kinds."""
+    try:
+        return () if inventory_of(context).owns_whole_namespaces else context.list("source", kind)
+    except NotServed:
+        return ()
+
+
+def _judges_every_pod(webhook: Object) -> bool:
+    is_narrowed = any(any((webhook.get(selector) or {}).values()) for selector in ("namespaceSelector", "objectSelector"))
+    return _judges_new_pods(webhook) and not is_narrowed
+
+
+def _judges_own_pods(context: Context, webhook: Object) -> bool:
+    for member in inventory_of(context).members if _judges_new_pods(webhook) else ():
+        namespace = context.get(Ref("source", "Namespace", "", member.namespace)).object
+        of_pods = pod_template_labels(member.kind, context.get(member.ref("source")).object or {})
+        labels = {"namespaceSelector": value_at(namespace, "metadata.labels") or {}, "objectSelector": of_pods}
+        if all(selects_labels(webhook.get(selector) or {}, own) for selector, own in labels.items()):
+            return True
+    return False
+
+
+def _judges_new_pods(webhook: Object) -> bool:
+    wanted = {"operations": {"CREATE", "*"}, "apiGroups": {"", "*"}, "resources": {"pods", "*", "*/*"}}
+    rules = (rule for rule in webhook.get("rules") or () if rule.get("scope") != "Cluster")
+    has_rule = any(all(not values.isdisjoint(rule.get(field) or ()) for field, values in wanted.items()) for rule in rules)
+    return has_rule and not webhook.get("matchConditions")
+
+
+def _is_served_by_the_app(context: Context, service: Object | None) -> bool:
+    """Whether a Service on the source selects Pods of the app."""
+    members = [member for member in inventory_of(context).members if member.namespace == value_at(service, "namespace")]
+    found = context.get(Ref("source", "Service", service["namespace"], service["name"])).object if service and members else None
+    return found is not None and any(is_selected(member.kind, context.get(member.ref("source")).object or {}, found) for member in members)

@@ -20,15 +20,17 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.inspection.network.route_addresses import object_if_served
+from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.inspection.objects.object_rules import cleaned, comparable, rule_of
 from portkey_migrate.inspection.objects.writers import Values, values_of
 
 #: It is not enough that Talos has these too: the move would not copy the data, or not stop the Pods on K3s.
 _NEED_STEPS = ("PersistentVolumeClaim", *BUILT_IN)
+_SIZE = "spec.resources.requests.storage"
 
 
 def changes_since_prepared(context: Context) -> list[str]:
-    """One sentence for each object that was added, changed, scaled or deleted. It names no values except replicas."""
+    """One sentence for each object that was added, changed, scaled or deleted. It names no values except replicas and sizes."""
     inventory = context.inventory
     if inventory is None or context.app is None:
         return []
@@ -45,7 +47,19 @@ def changes_since_prepared(context: Context) -> list[str]:
             changes += [f"{key} was deleted"] if not has_copies or object_if_served(context, key.ref("target")) is not None else []
         elif has_copies and version not in _versions(key, manifest, inventory) and not _is_same_on_target(context, key):
             changes.append(f"{key} was changed")
+    changes += _enlarged_claims(context, inventory, assignment.objects) if has_copies else ()
     return [*changes, *scaled(inventory, assignment.objects)]
+
+
+def _enlarged_claims(context: Context, inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, Any]]) -> Iterator[str]:
+    """A copy has the size that its PVC had at the preparation, unless the plan gives it another one."""
+    for volume in inventory.copied:
+        key = ObjectKey("PersistentVolumeClaim", volume.namespace, volume.claim)
+        size = value_at(objects.get(key), _SIZE)
+        if volume.size and not volume.target_size and quantity(size) > quantity(volume.size):
+            size_of_copy = value_at(context.get(key.ref("target")).object, _SIZE)
+            if quantity(size) > quantity(size_of_copy):
+                yield f"{key} was enlarged from {volume.size} to {size}"
 
 
 def _versions(key: ObjectKey, manifest: Mapping[str, Any], inventory: AppInventory) -> Iterator[str]:

@@ -18,7 +18,7 @@ from portkey_migrate.core.model import AppInventory, Plan, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, worst_of
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed, visible
 from portkey_migrate.inspection.assignment.assignment import AssignedApp
@@ -113,7 +113,10 @@ def _compare(expected: Mapping[ObjectKey, Sequence[str]], subject: str, context:
     if unsettled is not None and context.seconds_since(f"conditions of {subject}") < _SETTLING:
         watch = Ref("target", unsettled.key.kind, "", "") if unsettled.key in found else None
         return not_yet(unsettled.text, watch, "its controller", cluster="target", **{RETRY_AFTER: 1.0})
-    results = [warn(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints")] if unread else []
+    results = []
+    if unread:
+        what = f"`migrate` may not list {listed(unread)} on Talos, so their health is unknown"
+        results.append(report(context, "unhealthy", unread, what, "apply the roles that `migrate roles` prints", subject=subject))
     for problem in problems:
         fix = [*_remedy(problem.key, context)] if problem.key in found else f"install whatever creates this {short_kind(problem.key)} on Talos"
         results.append(report(context, "unhealthy", [problem.name], problem.text, fix, subject=subject))

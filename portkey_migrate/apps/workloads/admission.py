@@ -122,7 +122,7 @@ def _admission(context: Context, member: Member) -> CheckResult:
         return ok()  # a further Pod could exceed a quota
     admitted, result = try_pod(context, member, "target", workload)
     if not admitted:
-        return result
+        return untried(context, member, result.message) if result.verdict == "warn" else result
     running = [pod for pod in context.pods(member.ref("source"), ended=True) if is_ready(pod) or member.kind == "CronJob"]
     if not running:
         return ok()
@@ -132,6 +132,11 @@ def _admission(context: Context, member: Member) -> CheckResult:
         fix = "set the value in the workload, or give both clusters the same LimitRange, ServiceAccount, PriorityClass or webhook"
         return block(f"the Pod of {name} would differ: {'; '.join(differences)}", fix, cluster="both")
     return ok()
+
+
+def untried(context: Context, member: Member, what: str) -> CheckResult:
+    """The finding for a workload that the role of `migrate` does not let it test."""
+    return report(context, "untried", [member.label], what, "apply the roles that `migrate roles` prints", cluster="target")
 
 
 def try_pod(context: Context, member: Member, side: str, workload: Spec) -> tuple[Spec, CheckResult]:

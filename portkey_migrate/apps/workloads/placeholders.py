@@ -17,7 +17,8 @@ from portkey_migrate.apps.pods.placeholder_pods import (
     with_images,
     with_shares,
 )
-from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, waits_for_device
+from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, untried, waits_for_device
+from portkey_migrate.apps.workloads.device_paths import with_device_types
 from portkey_migrate.apps.workloads.pod_remedies import run_pod
 from portkey_migrate.apps.workloads.sysctls import allow_sysctls
 from portkey_migrate.core.checks import check
@@ -71,10 +72,15 @@ class _OfPlaceholder(Step):
         return context.get(ref) if attempted or self._is_allowed(context) else Observation(None)
 
     def _is_allowed(self, context: Context) -> bool:
-        key, kube = f"may have placeholders:{self.side}/{self.namespace}", kube_of(context, self.side)
-        if key not in context.observations:
-            context.observations[key] = all(kube.can_i(verb=verb, kind="Pod", namespace=self.namespace)["allowed"] for verb in ("get", "delete"))
-        return bool(context.observations[key])
+        return _may_have_placeholders(context, self.side, self.namespace)
+
+
+def _may_have_placeholders(context: Context, side: Side, namespace: str) -> bool:
+    key = f"may have placeholders:{side}/{namespace}"
+    if key not in context.observations:
+        kube = kube_of(context, side)
+        context.observations[key] = all(kube.can_i(verb=verb, kind="Pod", namespace=namespace)["allowed"] for verb in ("get", "delete"))
+    return bool(context.observations[key])
 
 
 class MakePlaceholder(_OfPlaceholder):
@@ -125,6 +131,8 @@ class MakePlaceholder(_OfPlaceholder):
         claims = [claim for claim in own_claims if decides_on_node(context, self.side, self.namespace, claim)]
         nodes = {node for claim in own_claims for node in nodes_for_claim(context, self.side, self.namespace, claim)}
         spec = preferring(running_spec(members[label], workloads[label]), sorted(nodes))
+        if self.side == "target" and not waits_for_device(context, spec):
+            spec = with_device_types(context, members[label], spec)
         shares = self._shares(workloads[label], context) if self.side == "target" else []
         # One that restarts keeps its room, so that all Pods of the app have to fit together. The deadline frees that room after a kill.
         restarts = "Never" if self.workload == "CronJob" or self.side == "source" else "OnFailure"
@@ -231,6 +239,8 @@ def target_can_run_the_pods(context: Context) -> CheckResult:
     for member in starting_members(inventory_of(context)):
         pods = [pod for pod in context.list("target", "Pod", member.namespace) if value_at(pod, LABEL_FIELD) == label_of(member.kind, member.name)]
         results += (_answer(member, pod, context) for pod in pods)
+        if not pods and not _may_have_placeholders(context, "target", member.namespace):
+            results.append(untried(context, member, f"{member.kind} {member.name} was not tried: `migrate` may not get and delete Pods on Talos"))
         nodes[str(ObjectKey(member.kind, member.namespace, member.name))] = nodes_of([*filter(has_its_images, pods)])
     if not results:
         return skip("the app has no placeholder", cluster="target")

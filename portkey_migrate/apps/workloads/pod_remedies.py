@@ -23,7 +23,7 @@ _BY_WORDS = {
     "topology spread": "give the Talos nodes the label in `topologyKey`, or set `whenUnsatisfiable: ScheduleAnyway`",
     "were unschedulable": "uncordon the Talos node",
     "has runAsNonRoot": "give the Pod a numeric `runAsUser` other than 0, or remove `runAsNonRoot`",
-    "hostPath type check failed": "connect the device to the node, and give Talos the extension with its driver",
+    "hostPath type check failed": "give the workload a node selector for a node with the device, and give Talos the extension with its driver",
     "ImagePull": "give Talos the mirror, login or certificate for this registry (docs/guides/convert-a-node.md#registries), or correct the image",
 }
 

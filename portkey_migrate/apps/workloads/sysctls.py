@@ -8,8 +8,9 @@ from portkey_migrate.apps.workloads.node_demands import repelling_taints, select
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import Node, Plan, value_at
+from portkey_migrate.core.model import Member, Node, Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.core.model.talos_settings import minor
@@ -38,24 +39,24 @@ _FILE = "sysctls.yaml"
 )
 def target_allows_the_sysctls(context: Context) -> CheckResult:
     """Each Talos node that can get a Pod of the app allows the unsafe sysctls which that Pod sets."""
-    results = [_of_pods(context, name, spec) for name, spec in _pods(context) if unsafe_sysctls(spec)]
+    results = [_of_pods(context, member, spec) for member, spec in _pods(context) if unsafe_sysctls(spec)]
     return worst_of(results, skip("no Pod sets an unsafe sysctl", cluster="target"))
 
 
-def _pods(context: Context) -> Iterator[tuple[str, Object]]:
-    """The name of each workload, with the spec of its Pods."""
+def _pods(context: Context) -> Iterator[tuple[Member, Object]]:
+    """Each workload, with the spec of its Pods."""
     inventory = inventory_of(context)
     starting = starting_members(inventory)
     assignment = read_assignment(context, context.app)
     for member in (member for member in inventory.members if member in starting or member.kind not in BUILT_IN):
         for pods in assignment.pods_of(ObjectKey(member.kind, member.namespace, member.name)):
             can_differ = member in starting and unsafe_sysctls(pods.spec)
-            yield f"{member.kind} {member.name}", spec_on_talos(context, member) if can_differ else pods.spec
+            yield member, spec_on_talos(context, member) if can_differ else pods.spec
 
 
-def _of_pods(context: Context, workload: str, spec: Object) -> CheckResult:
+def _of_pods(context: Context, member: Member, spec: Object) -> CheckResult:
     names = unsafe_sysctls(spec)
-    what = f"{workload} sets {listed(names)}"
+    what = f"{member.kind} {member.name} sets {listed(names)}"
     allowed = {node["metadata"]["name"]: _allowed_on(context, node["metadata"]["name"]) for node in _possible_nodes(context, spec)}
     refusing = [node for node, patterns in allowed.items() if patterns is not None and not _allows(patterns, names)]
     if refusing:
@@ -69,6 +70,10 @@ def _of_pods(context: Context, workload: str, spec: Object) -> CheckResult:
         return block(what, fix, cluster="target")
     if None not in allowed.values():
         return ok(f"{what}, which Talos allows", cluster="target")
+    if member.kind not in BUILT_IN and context.can_ask_talos:
+        unknown = f"{what}, which Talos forbids by default. `migrate` cannot read the settings of its kubelets, and has no placeholder for this Pod"
+        fix = [Fix("let the role of `migrate` get `nodes/proxy` on Talos. If a kubelet lacks the setting:"), *allow_sysctls(context, spec)]
+        return report(context, "untried", [member.label], unknown, fix, cluster="target")
     if context.migration.reached(context.subject, "prepared"):
         return skip(f"{what}, which its placeholder Pod tests", cluster="target")
     unread = f"{what}, which Talos forbids by default. `migrate` cannot read the settings of its kubelets, so the preparation will test it"

@@ -11,7 +11,7 @@ from portkey_migrate.apps.secrets.discovery import required_secrets
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import App, AppInventory, Member, Observation
+from portkey_migrate.core.model import App, AppInventory, Member, Observation, Volume
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.inspection.assignment.reading import read_assignment
@@ -137,3 +137,14 @@ def test_new_claim_or_workload_is_found_although_talos_has_it_too(kind):
                 objects["shop"]["spec"]["template"]["spec"]["volumes"].append({"name": "more", "persistentVolumeClaim": {"claimName": "more"}})
 
     assert changes_after(add) == [f"{kind}/shop/more was added"]
+
+
+@pytest.mark.parametrize(("on_k3s", "on_talos", "is_found"), [("2Gi", "1Gi", True), ("2Gi", "2Gi", False), ("1024Mi", "1Gi", False)])
+def test_enlarged_claim_is_found_unless_its_copy_is_as_large(on_k3s, on_talos, is_found):
+    def resize(source, target):
+        for cluster, size in ((source, on_k3s), (target, on_talos)):
+            cluster["data"] = named("PersistentVolumeClaim", "data", spec={"resources": {"requests": {"storage": size}}})
+
+    volumes = (Volume("shop", "data", "pvc-1", "1Gi", "", way="copy"),)
+    found = changes_after(resize, volumes=volumes, shared=("PersistentVolumeClaim/shop/data",))
+    assert found == ["PersistentVolumeClaim/shop/data was enlarged from 1Gi to 2Gi"] * is_found

@@ -1,10 +1,12 @@
 """What a placeholder asks for, and what `migrate` makes of the answer of Talos."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.apps.pods.placeholder_pods import COMMAND, placeholder_spec, with_shares
+from portkey_migrate.apps.workloads import device_paths
 from portkey_migrate.apps.workloads.images import images_are_equal
 from portkey_migrate.apps.workloads.placeholders import MakePlaceholder, PullImages, target_can_run_the_pods
 from portkey_migrate.core.cluster.names import COPY_LABEL
@@ -88,6 +90,28 @@ def test_move_goes_on_with_a_warning_if_there_can_be_no_placeholder(clusters, ob
     change = change_of(clusters, **obstacle)
     result = STEP.verify(change, clusters.context())
     assert (change.is_noop, result.verdict, text in result.message) == (True, "warn", True)
+
+
+@pytest.mark.parametrize(("allowed", "verdict"), [(True, "skip"), (False, "block")])
+def test_role_that_allows_no_placeholder_stops_the_move(clusters, allowed, verdict):
+    clusters.target.can_i = lambda **_: {"allowed": allowed}
+    assert target_can_run_the_pods(clusters.context()).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("listing", "types"),
+    [
+        ("total 0\ncrw-rw---- 1 root video 226, 0 Jan  9 14:00 card0\n", ["Directory"]),
+        ("crw-rw---- 1 root video 226, 0 Jan  9 14:00 /gpu\n", ["CharDevice"]),
+        ("total 0\n", []),
+    ],
+)
+def test_placeholder_needs_each_device_that_the_pod_has_on_k3s(clusters, monkeypatch, listing, types):
+    monkeypatch.setattr(device_paths, "run_in", lambda *_: SimpleNamespace(stdout=listing))
+    pods_on_talos(clusters)["volumes"].append({"name": "gpu", "hostPath": {"path": "/dev/dri"}})
+    on_k3s = clusters.source.get("Pod", "vaultwarden-1")["spec"]
+    on_k3s["containers"] = [{"name": "main", "volumeMounts": [{"name": "gpu", "mountPath": "/gpu"}]}]
+    assert [volume["hostPath"]["type"] for volume in change_of(clusters).sent_only["spec.volumes"]] == types
 
 
 def test_init_containers_are_left_out_if_only_they_are_refused(clusters):

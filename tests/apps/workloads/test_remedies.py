@@ -4,7 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from portkey_migrate.apps.workloads import sysctls
 from portkey_migrate.apps.workloads.pod_remedies import admit_pod, run_pod
+from portkey_migrate.core.model import Member
 from portkey_migrate.inspection.workloads.pod_security import needs_privileged
 from tests.support.demanding_app import ROLE, all_at_once, first_yaml, home_with, node, pasted, setting
 
@@ -70,6 +72,13 @@ def test_each_node_that_can_get_the_pod_has_to_allow_its_sysctls(name, allowed, 
     home.systems["target"].kubelet_settings = {on: {"allowedUnsafeSysctls": patterns} for on, patterns in allowed.items()}.get
     assert home.check(SYSCTLS).verdict == verdict
     assert needs_privileged(setting(name)) == (verdict != "skip")
+
+
+def test_unread_kubelet_blocks_the_pods_of_an_operator_because_no_placeholder_tests_them(monkeypatch):
+    home = home_with()
+    home.systems["target"].kubelet_settings = lambda _: None
+    monkeypatch.setattr(sysctls, "_pods", lambda _: [(Member("Pad.home.example", "pad", 1, "wiki"), setting(FORWARD))])
+    assert home.check(SYSCTLS).fix.endswith("- app/wiki:untried:pad")
 
 
 def test_sysctls_block_a_move_of_everything_until_the_plan_has_the_patch(tmp_path):

@@ -3,6 +3,7 @@
 import pytest
 import yaml
 
+from portkey_migrate.core.ports import HttpReply
 from tests.homes.machines import give_attic_32_bits, taint_cellar
 from tests.homes.remedies import blocks, build_images_for, fix_of, pods_of, with_pods
 from tests.support.loaded_home import fresh_talos
@@ -122,3 +123,24 @@ def test_drain_is_refused_until_the_other_nodes_have_an_imported_image(load):
     for node in (found for key, found in home.k3s.objects.items() if key[0] == "Node"):
         node["status"]["images"] = [{"names": ["docker.io/library/notes:built-here"]}]
     assert CHECK not in blocks(home, "node", "cellar")
+
+
+def test_pod_shows_an_imported_image_that_its_node_does_not_list(load):
+    notes, twin = (workload(f"Deployment/notes/{name}", image="notes:built-here") for name in ("notes", "twin"))
+    pods_of(notes)["containers"][0]["imagePullPolicy"] = "Never"
+    home = load("three-machines", manifest("Namespace//notes"), notes, twin)
+    home.init()
+    home.k3s.put(with_pods(notes, nodeName="cellar"))
+    home.k3s.objects["Node", "", "porch"]["status"]["images"] = [{"names": ["notes:built-here"]}]
+    home.k3s.put(with_pods(twin, nodeName="attic"))
+    assert CHECK not in blocks(home, "node", "cellar")
+
+
+def test_registry_that_limits_requests_is_asked_again_later(load):
+    home = load("boards")
+    home.init()
+    elsewhere = home.network.get
+    home.network.get = lambda url, *request: HttpReply(429, {}, b"") if "example.org" in url else elsewhere(url, *request)
+    assert "run the command again later" in fix_of(home, CHECK).splitlines()[0]
+    build_images_for(home, "amd64", "arm64")
+    assert CHECK not in blocks(home)

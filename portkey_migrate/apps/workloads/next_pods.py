@@ -59,7 +59,7 @@ def workloads_can_start_again(context: Context) -> CheckResult:
 def _obstacles(context: Context, member: Member, workload: Object) -> Iterator[CheckResult]:
     pods = context.pods(member.ref("source"))
     serving = [*filter(is_ready, pods)]
-    if serving and _has_old_pods(member, workload, pods):
+    if serving and _has_old_pods(member, workload, pods) and not _differs_only_in_metadata(context, member, workload, pods):
         what = f"the rollout of {member.kind} {member.name} has not finished, so a new Pod would not be like the one that runs, and may not start"
         yield block(what, _end_rollout(context, member, workload, serving))
         return
@@ -113,6 +113,14 @@ def _has_old_pods(member: Member, workload: Object, pods: Sequence[Object]) -> b
     return updated + ending < total
 
 
+def _differs_only_in_metadata(context: Context, member: Member, workload: Object, pods: Sequence[Object]) -> bool:
+    """With `OnDelete`, a new label of a chart or `kubectl rollout restart` leaves a revision pending for good, although its Pods are the same."""
+    if value_at(workload, "spec.updateStrategy.type") != "OnDelete" or not all(map(is_ready, pods)):
+        return False
+    specs = (value_at(_controller_revision(context, member, pod), "data.spec.template.spec") for pod in pods)
+    return all(spec == pod_spec(member.kind, workload) for spec in specs)
+
+
 def _end_rollout(context: Context, member: Member, workload: Object, serving: list[Object]) -> list[Fix]:
     def rollout(verb: str, *options: str) -> list[Fix]:
         return kubectl_lines(context, "source", ["-n", member.namespace, "rollout", verb], [f"{member.kind.lower()}/{member.name}", *options])
@@ -137,10 +145,14 @@ def _revision_of(context: Context, member: Member, pod: Object) -> Any:
         replica_sets = (found for found in readable(context, "source", "ReplicaSet") or () if found["metadata"]["namespace"] == member.namespace)
         owner = next((found for found in replica_sets if found["metadata"]["name"] == controller_of(pod).get("name")), None)
         return value_at(owner, r"metadata.annotations.deployment\.kubernetes\.io/revision")
+    return value_at(_controller_revision(context, member, pod), "revision")
+
+
+def _controller_revision(context: Context, member: Member, pod: Object) -> Object | None:
     label = value_at(pod, _REVISION_HASH)
     names = [f"{member.namespace}/{label}", f"{member.namespace}/{member.name}-{label}"]  # of a StatefulSet, and of a DaemonSet
     revisions = readable(context, "source", "ControllerRevision") if label else None
-    return next((found["revision"] for found in revisions or () if name_of(found) in names), None)
+    return next((found for found in revisions or () if name_of(found) in names), None)
 
 
 # ---- Secrets and ConfigMaps ----

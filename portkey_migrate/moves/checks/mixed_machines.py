@@ -8,7 +8,7 @@ from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.workloads.admission import spec_on_talos, starting_members
 from portkey_migrate.apps.workloads.node_demands import repelling_taints, selected_nodes
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
@@ -93,16 +93,19 @@ def _imported_images(context: Context, machine: str) -> Iterator[CheckResult]:
     others = [place.node for place in places_of(context, "source") if ObjectMeta(place.node).name != machine]
     for pod in (pod for pod in pods_on(context, machine) if pod["metadata"]["namespace"] != "kube-system"):
         nodes = [node for node in others if is_selected(pod, node) and not repelling_taints(pod["spec"], node)]
-        images.update(image for image in images_from_the_disk(pod) if not all(_has_image(node, image) for node in nodes))
+        images.update(image for image in images_from_the_disk(pod) if not all(_has_image(context, node, image) for node in nodes))
     if images:
         what = f"{machine} has not pulled {listed(sorted(images))} from a registry, and a node that can get the Pod does not list that image"
         fix = "first push each image to a registry outside K3s, and let its workload pull it from there. Talos needs that too"
         yield report(context, "imported-images", sorted(images), what, fix, cluster="source")
 
 
-def _has_image(node: Object, image: str) -> bool:
-    """The status of a node has only its largest images, 50 by default."""
-    names = (name for found in value_at(node, "status.images") or () for name in found.get("names") or ())
+def _has_image(context: Context, node: Object, image: str) -> bool:
+    """The status of a node has only its largest images, 50 by default. Its ready Pods show further ones."""
+    names = [name for found in value_at(node, "status.images") or () for name in found.get("names") or ()]
+    for pod in context.list("source", "Pod"):
+        if pod["spec"].get("nodeName") == ObjectMeta(node).name and is_ready(pod):
+            names += images_of(pod["spec"])
     return short_reference(image) in map(short_reference, names)
 
 
@@ -148,7 +151,8 @@ def _doubt(context: Context, start: _Start, builds: Mapping[str, Builds]) -> Che
         if untried := sorted({*map(architecture_of, start.nodes)} - {"", *builds[image].architectures}):
             what = f"it is not known whether {image} is built for {' and '.join(untried)}"
             fitting = sorted({*map(architecture_of, start.nodes)} & builds[image].architectures)
-            fix = _select(context, start.workload, fitting) if fitting else []
+            fix = [Fix("if the registry is down or limits its requests, run the command again later")]
+            fix += _select(context, start.workload, fitting) if fitting else []
             return report(context, LOSS, [image], f"{what}: {builds[image].doubt}", fix, subject=start.subject, cluster="both")
     return None
 

@@ -50,6 +50,13 @@ def test_rollout_that_waits_for_its_owner_has_its_own_remedy(kind, spec, remedy)
     assert remedy in result_for(kind, status={"replicas": 1}, spec=spec).fix
 
 
+@pytest.mark.parametrize(("container", "verdict"), [({}, "ok"), ({"image": "wiki:next"}, "block")])
+def test_pending_revision_with_on_delete_blocks_only_if_its_pods_would_differ(container, verdict):
+    revision = manifest("ControllerRevision/wiki/old", revision=1, data={"spec": workload("StatefulSet/wiki/wiki")["spec"]})
+    spec = {"updateStrategy": {"type": "OnDelete"}}
+    assert result_for("StatefulSet", revision, status={"replicas": 1}, spec=spec, container=container).verdict == verdict
+
+
 @pytest.mark.parametrize(
     ("container", "volume", "lack"),
     [

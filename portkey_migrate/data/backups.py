@@ -1,13 +1,16 @@
 """The app's backups by VolSync: not empty, more than one, and written by one ReplicationSource."""
 
+import json
 import re
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import wraps
 from typing import Any
 
 from portkey_migrate.apps.gitops.flux.objects import RELEASE
 from portkey_migrate.apps.volsync import (
+    MANUAL,
     SECRET_FIELD,
     is_deployed_by_flux,
     is_idle,
@@ -26,7 +29,7 @@ from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model import CLUSTERS, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
@@ -45,6 +48,8 @@ _HOURS = {"y": 365 * 24, "m": 28 * 24, "d": 24, "h": 1}  # at least, in each uni
 _RETAIN = FileEdit("commit to its values", 'replicationSource: {retain: {last: "3", daily: 7, weekly: 4}}')
 _REPOSITORY = "RESTIC_REPOSITORY"
 _OTHER_MOVER = "its mover is not restic"
+#: The fields in which the other movers name where they write.
+_DESTINATION = ("rclone.rcloneConfigSection", "rclone.rcloneDestPath", "rsync.address", "rsync.port", "rsyncTLS.address", "rsyncTLS.port")
 _FIRST_SYNC_WITHIN = 600.0  # seconds after the creation of a ReplicationSource (facts/volsync#first-sync)
 
 
@@ -164,9 +169,12 @@ def volsync_is_idle(context: Context, ref: Ref, source: Mapping[str, Any]) -> Ch
 @check(data=WITH_DATA, scenario="repository-shared", sources="facts/volsync#one-writer-per-repository")
 @of_each_backup
 def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
-    """No other ReplicationSource in the app's namespace, on either cluster, writes to the app's repository: each would prune the other."""
+    """No other ReplicationSource in the app's namespace, on either cluster, writes to the app's repository: each would prune the other.
+
+    Another mover keeps its destination on Talos, so only the cluster that runs the app may sync.
+    """
     if not uses_restic(source):
-        return skip(_OTHER_MOVER)
+        return _mirror_has_one_writer(context, ref, source)
     repository = _repository(context, "source", ref.namespace, value_at(source, SECRET_FIELD))
     if repository is None:
         return unknown(f"the repository of {ref.name} is not known: its Secret has no {_REPOSITORY}", cluster="source")
@@ -181,6 +189,25 @@ def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any])
     if other_writers:
         return block(f"{', '.join(other_writers)} writes to the same backup repository", _OWN_REPOSITORY, **values)
     return ok(f"only {ref.name} writes to the repository", **values)
+
+
+def _mirror_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
+    """Such a mover mirrors its volume, so a sync from the cluster without the app replaces the backup with old files, or with none."""
+    side = "source" if context.migration.reached(context.subject, "routed") else "target"
+    idle = context.get(replace(ref, system=side)).object if side in context.sides and not context.plan.moves_at_once else None
+    is_elsewhere = any(value_at(idle, f"spec.{field}") != value_at(source, f"spec.{field}") for field in _DESTINATION)
+    trigger = value_at(idle, MANUAL)  # it suspends the schedule (facts/volsync#manual-trigger)
+    if idle is None or is_elsewhere or value_at(idle, "spec.paused") or (trigger and trigger == value_at(idle, "status.lastManualSync")):
+        return ok(f"only one cluster syncs {ref.name} to its destination", cluster="both")
+    what = f"ReplicationSource {ref.namespace}/{ref.name} on {CLUSTERS[side]} would overwrite the app's backup with files that the app does not use"
+    if side == "target":
+        fix = Fix("delete it there. The move creates it again", KUBECTL.line(context, side, ref.namespace, "delete", "replicationsource", ref.name))
+    else:
+        backup = context.changes.get(f"safety-backup:source/{ref.name}")
+        tag = (backup.after or {}).get(MANUAL) if backup is not None else None  # a rollback expects this value
+        patch = ["patch", "replicationsource", ref.name, "--type=merge", "-p", json.dumps({"spec": {"trigger": {"manual": tag or "pm-moved"}}})]
+        fix = Fix("switch its schedule off, and wait for its last sync", KUBECTL.line(context, side, ref.namespace, *patch))
+    return block(what, fix, cluster=side)
 
 
 _OWN_REPOSITORY = FileEdit("commit for Talos, with a different path for each cluster and PVC", "RESTIC_REPOSITORY: /repository/NAME-talos")
@@ -283,9 +310,7 @@ def _names_of(context: Context, side: str, kind: str) -> list[str] | None:
 
 def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterator[CheckResult]:
     name, spec, inventory = f"ReplicationSource {ref.namespace}/{ref.name}", source["spec"], inventory_of(context)
-    if not uses_restic(source):
-        yield warn(f"{name} does not use restic, so its backups are not checked. After the switchover, Talos writes to the same destination")
-    elif release := ObjectMeta(source).annotations.get("meta.helm.sh/release-name"):
+    if uses_restic(source) and (release := ObjectMeta(source).annotations.get("meta.helm.sh/release-name")):
         what = f"Helm release {release} points {name} back to the K3s backup repository at its first upgrade on Talos"
         fix = "on K3s, switch the backup off in the chart's values, and define the same ReplicationSource and its Secret outside the release"
         is_upgraded = deployer_of(source, RELEASE) and is_deployed_by_flux(context)

@@ -273,12 +273,17 @@ def _shares(workload: Workload, volumes: Sequence[Volume]) -> Iterator[tuple[str
 
 
 def _backups(app: App, claim: tuple[str, str], names: Sequence[str], sources: Sequence[Mapping[str, Any]]) -> list[str]:
-    """The ReplicationSources of a claim: one for each repository of restic, or else one with another mover.
+    """The ReplicationSources of a claim: one for each repository of restic, and those with other movers.
 
     The check `restic-has-one-writer` reports a second one for the same repository.
     """
     found = (source for source in sources if (source["metadata"]["namespace"], value_at(source, "spec.sourcePVC")) == claim and secret_of(source))
-    by_repository: dict[str | None, str] = {}
+    by_repository: dict[str, str] = {}
+    others: dict[str, bool] = {}  # whether it is paused
     for source in sorted(found, key=lambda source: source["metadata"]["name"] not in (app.name, *names)):
-        by_repository.setdefault(value_at(source, "spec.restic.repository"), f"{claim[0]}/{source['metadata']['name']}")
-    return [backup for repository, backup in by_repository.items() if repository] or list(by_repository.values())
+        backup = f"{claim[0]}/{source['metadata']['name']}"
+        if repository := value_at(source, "spec.restic.repository"):
+            by_repository.setdefault(repository, backup)
+        else:
+            others[backup] = bool(value_at(source, "spec.paused"))
+    return [*by_repository.values(), *(backup for backup, is_paused in others.items() if not is_paused)] or [*others][:1]

@@ -7,6 +7,7 @@ import pytest
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.volsync import CopyBackupRepository
+from portkey_migrate.data.discovery import _backups
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.copied_claims import change_of, context_of, manifest, storage_class
 
@@ -57,10 +58,33 @@ def test_only_the_first_backup_may_create_the_repository(created, verdict):
 def test_another_mover_passes_the_checks_of_restic_and_keeps_its_secret():
     source = backup(rclone={"rcloneConfig": "nas"})
     context = context_of([source, manifest("Secret", "nas", data={"rclone.conf": "hmac"})], [source])
+    source["spec"]["trigger"] = {"manual": "pm-backup"}
+    source["status"]["lastManualSync"] = "pm-backup"
     checks = ("backup-keeps-three", "restic-has-one-writer", "target-repository-is-its-own", "backup-is-real", "target-backup-is-real")
-    assert [result_of(check, context).verdict for check in checks] == ["skip", "skip", "ok", "warn", "warn"]
+    assert [result_of(check, context).verdict for check in checks] == ["skip", "ok", "ok", "warn", "warn"]
     change = change_of(CopyBackupRepository("notes", "notes"), context)
     assert (change.ref.name, change.sent_only["copy-with-suffix"]) == ("nas", {})
+
+
+@pytest.mark.parametrize(("has_moved", "cluster"), [(False, "Talos"), (True, "K3s")])
+def test_cluster_without_the_app_may_not_sync_to_the_destination_of_another_mover(has_moved, cluster):
+    mover = {"rcloneConfig": "nas", "rcloneDestPath": "notes"}
+    context = context_of([backup(rclone=mover)], [backup(rclone=mover)])
+    context.migration = SimpleNamespace(reached=lambda *_: has_moved)
+    result = result_of("restic-has-one-writer", context)
+    assert (result.verdict, f"on {cluster} would overwrite" in result.message) == ("block", True)
+
+
+@pytest.mark.parametrize("on_talos", [[], [backup(rclone={"rcloneDestPath": "other"})], [backup(rclone={"rcloneDestPath": "notes"}, paused=True)]])
+def test_another_mover_passes_while_talos_does_not_write_to_its_destination(on_talos):
+    assert result_of("restic-has-one-writer", context_of([backup(rclone={"rcloneDestPath": "notes"})], on_talos)).verdict == "ok"
+
+
+def test_each_running_mover_of_a_claim_moves_with_it():
+    rclone = {"rclone": {"rcloneConfig": "nas"}}
+    movers = {"notes": {"restic": {"repository": "notes"}}, "nas": rclone, "cloud": rclone, "old": {**rclone, "paused": True}}
+    sources = [manifest("ReplicationSource", name, spec={"sourcePVC": "data", **mover}) for name, mover in movers.items()]
+    assert _backups(SimpleNamespace(name="notes"), ("notes", "data"), (), sources) == ["notes/notes", "notes/nas", "notes/cloud"]
 
 
 def test_namespace_that_talos_has_already_allows_privileged_movers():

@@ -167,7 +167,7 @@ def test_usual_setups_of_volsync(case):
     assert "backups-can-continue" in refusal
     assert "has the cacheStorageClassName two-copies, which Talos lacks" in refusal
     case.target.kubectl("apply", "--filename=-", stdin=TWO_COPIES)
-    assert "vaultwarden/icons does not use restic" in case.migrate("advance app vaultwarden --to protected -y")
+    assert "its mover is not restic" in case.migrate("advance app vaultwarden --to protected -y")
     assert len(snapshots("vaultwarden-talos")) == 1
     assert ["manual" in cluster.get(ICONS)["spec"]["trigger"] for cluster in case.clusters] == [True, False]
     assert "volsync-restore-dest" not in policies(case.target)

@@ -85,7 +85,9 @@ def test_role_of_an_earlier_move_needs_no_patch_and_gets_the_command(step):
     context.changes, context.systems["target"].allows_patches = {"copy-first:source/data": Change(Ref("", "", "", ""), None, {})}, False
     change = change_of(step, context)
     result = step.verify(change, context)
-    assert (step.possible_calls(context), change.is_noop, result.verdict, "patch persistentvolume" in result.fix) == ([], True, "warn", True)
+    assert (step.possible_calls(context), change.is_noop, result.verdict, "patch persistentvolume" in result.fix) == ([], True, "block", True)
+    context.migration.is_down = lambda: True
+    assert step.verify(change, context).verdict == "warn"
 
 
 def test_commit_looks_at_the_claims_of_other_apps_of_its_kustomization():

@@ -8,7 +8,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_owned
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, unflatten, value_at
-from portkey_migrate.core.model.results import CheckResult, ok, warn
+from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY
 from portkey_migrate.systems.kube import kube_of
@@ -18,7 +18,7 @@ OWN_POLICY = f"metadata.annotations.{escape_key('portkey-migrate.io/reclaim-poli
 
 
 class ProtectCopy(Step):
-    """Patches a claim on Talos or its volume. The role for a move of an earlier release may not allow that: then the step warns."""
+    """Patches a claim on Talos or its volume. The role for a move of an earlier release may not allow that: then the operator has to."""
 
     on_rollback = OnRollback.NOTHING
     patched_kind: ClassVar[str]
@@ -41,7 +41,8 @@ class ProtectCopy(Step):
         if not change.is_noop:
             return super().verify(change, context)
         if change.after is not None and (command := self.command(context)):
-            return warn(f"{change.ref} is not protected, because `migrate` may not patch it", Fix(to_copy=command))
+            verdict = warn if context.rolling_back or context.migration.is_down() else block  # the commit has this step again
+            return verdict(f"{change.ref} is not protected, because `migrate` may not patch it", Fix(to_copy=command))
         return ok("nothing has to change")
 
     def command(self, context: Context) -> str:

@@ -27,7 +27,7 @@ FINDINGS: dict[str, Row] = {
     "untried": Risk("a Pod that `migrate` lacks the permissions to test before the downtime", "workload"),
     "pod-addresses": Risk("Pods that have saved each other's IP addresses, if no trial shows that they find each other again", "workload"),
     "runs-twice": Risk("a program that must not run twice, in an app with `method: stateless`", ""),
-    "acls": Risk("ACLs that the volume on Talos cannot store", "PVC"),
+    "acls": Risk("ACLs or extended attributes that the volume on Talos cannot store", "PVC"),
     "in-memory": Risk("Redis or Valkey keys that are lost with their Pod", "workload"),
     "waiting": Risk("Pods that fit on no other node in a drain", "app, or else namespace"),
     "restart": Risk("an app that a drain restarts outside its `window`", "app"),

@@ -232,7 +232,8 @@ class Copies(HelperPods):
         # The Pod that writes ends well only after a complete last pass or a restore. That is all that a role without `get pods/log` sees.
         has_ended_well = copy.name in (LAST, RESTORE) and value_at(pods[copy.sides()[0]].object, "status.phase") == "Succeeded"
         if line.get("phase") in ("done", "restored") or (has_ended_well and (output["forbidden"] or copy.name == RESTORE)):
-            texts = [*line.get("warnings", ()), *([f"The receiving volume cannot store the ACL of {line['lost_acl']}"] if "lost_acl" in line else [])]
+            lost = [f"The receiving volume cannot store an ACL or attribute of {line['lost_acl']}"] if "lost_acl" in line else []
+            texts = [*line.get("warnings", ()), *lost]
             return {**status, "done": True, "warning": self.for_display(copy.pod(copy.sender), ".\n".join(texts)) if texts else ""}
         if line.get("error"):
             return {**status, "error": self.for_display(copy.pod(copy.sender), str(line["error"]))}

@@ -386,7 +386,7 @@ class CopyVolume(_OfPass):
         if self.copy == LAST and line.get("phase") == "done" and not line.get("sha256"):
             return block("the pass has ended without a comparison of all files")
         if "lost_acl" in line and not self.copies_back:
-            what = f"{status['warning']}. Users can lose access to such files, and their group can gain it"
+            what = f"{status['warning']}. Apps can keep data in attributes, and without an ACL, users can lose or gain access"
             remedy = "give the volume another `storage-class` in phases/apps.yaml"
             subject = f"app/{context.app.name}" if context.app is not None else ""  # a trial is a subject of its own
             lost = report(context, "acls", [f"{self.namespace}/{self.claim}"], what, remedy, subject=subject)

@@ -538,7 +538,7 @@ def test_lost_acl_blocks_only_a_move_whose_plan_does_not_accept_it(home, step, a
     home.answer(step.sender, **DONE, lost_acl="'payroll'", warnings=["'a' is a socket", "'b' is a socket"])
     result = home.verify(step, change)
     assert result.verdict == verdict
-    assert "'a' is a socket. 'b' is a socket. The receiving volume cannot store the ACL of 'payroll'" in result.message
+    assert "'a' is a socket. 'b' is a socket. The receiving volume cannot store an ACL or attribute of 'payroll'" in result.message
 
 
 def test_no_helper_waits_for_a_claim_that_only_one_pod_can_use(home):

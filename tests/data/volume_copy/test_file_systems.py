@@ -162,12 +162,13 @@ def test_what_the_receiver_may_not_set_is_named(copy):
     assert copy.result("last")["error"] == "The receiver cannot set the owner of 'owned': Operation not permitted"
 
 
-def test_lost_acl_is_in_the_result_of_each_pass_until_the_source_has_none(tmp_path):
+@pytest.mark.parametrize("attribute", ["system.posix_acl_default", "user.checksum"])
+def test_lost_attribute_is_in_the_result_of_each_pass_until_the_source_has_none(tmp_path, attribute):
     """Ramfs stores no attributes, and reports no free room."""
     source, target = tmp_path / "source", tmp_path / "target"
     for folder in (source / "payroll", target):
         folder.mkdir(parents=True)
-    os.setxattr(source / "payroll", "system.posix_acl_default", DEFAULT_ACL)
+    os.setxattr(source / "payroll", attribute, DEFAULT_ACL)
     for number in range(30):
         os.mknod(source / f"device-{number}", 0o020600)
     with ExitStack() as stack:
@@ -181,9 +182,9 @@ def test_lost_acl_is_in_the_result_of_each_pass_until_the_source_has_none(tmp_pa
         assert [result.get("lost_acl") for result in results] == ["'payroll'"] * 3
         assert results[0]["warnings"][3:] == [
             "at least one more file is a device and is not copied",
-            "The receiver refuses the attribute system.posix_acl_default of 'payroll'. It is not copied",
+            f"The receiver refuses the attribute {attribute} of 'payroll'. It is not copied",
         ]
-        os.removexattr(source / "payroll", "system.posix_acl_default")
+        os.removexattr(source / "payroll", attribute)
         assert "lost_acl" not in copy.send("last")
 
 

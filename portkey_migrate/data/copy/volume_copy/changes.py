@@ -16,7 +16,6 @@ from .log import PassLog
 from .plan import IS_FILE
 from .tree import FIFO, FOLDER, SYMLINK, Metadata, describe, path_of, set_metadata
 
-_ACL = "system.posix_acl_"
 _TOGETHER = 1000  # files that are removed
 
 
@@ -77,8 +76,7 @@ class Changes:
             has = describe(path, found, found.st_mtime_ns)
             for name in refused:
                 self._log.warn(f"The receiver refuses the attribute {name} of {{}}. It is not copied", path)
-                if name.startswith(_ACL):
-                    self._index.execute("INSERT OR IGNORE INTO lost_acls VALUES (?)", (key,))
+                self._index.execute("INSERT OR IGNORE INTO lost_attributes VALUES (?, ?)", (key, os.fsencode(name)))
                 del wanted.attributes[name]
             has = meta if has == wanted.packed() else has
         row = row_of(key, found, has, content)
@@ -139,8 +137,8 @@ class Changes:
 
 
 def lost_acl(index: Index) -> dict[str, str]:
-    """For the result: a file that still has an ACL on the sender, which this pass or an earlier one could not set."""
-    key = index.value("SELECT key FROM lost_acls CROSS JOIN entries USING (key) WHERE instr(meta, ?) LIMIT 1", _ACL.encode())
+    """For the result: a file that still has an ACL or another attribute on the sender, which this pass or an earlier one could not set."""
+    key = index.value("SELECT key FROM lost_attributes CROSS JOIN entries USING (key) WHERE instr(meta, attribute) LIMIT 1")
     return {"lost_acl": shown(path_of(key))} if key else {}
 
 

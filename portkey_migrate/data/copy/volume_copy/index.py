@@ -43,7 +43,7 @@ CREATE TABLE IF NOT EXISTS entries (key PRIMARY KEY, stamp, kind, size, allocate
 CREATE INDEX IF NOT EXISTS folders ON entries (key) WHERE kind = {FOLDER};
 CREATE INDEX IF NOT EXISTS linked ON entries (inode, key) WHERE inode NOT NULL;
 CREATE TABLE IF NOT EXISTS blocks (key, start, hashes, PRIMARY KEY (key, start));
-CREATE TABLE IF NOT EXISTS lost_acls (key PRIMARY KEY) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS lost_attributes (key, attribute, PRIMARY KEY (key, attribute)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS names (key PRIMARY KEY) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS ranges (until PRIMARY KEY, after, checksum) WITHOUT ROWID;
 """

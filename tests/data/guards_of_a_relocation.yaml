@@ -43,7 +43,7 @@ left-out:
   The stopped files are compared by their checksums, and the same build opens them in the same cluster: >
     databases-can-be-read database-is-complete rows-are-counted source-has-its-rows
   The last pass runs on the node of the deleted Pods, which shows that it is not frozen: node-is-responsive target-node-is-responsive
-  The Pods of the copy have namespaces of their own, and connect within the cluster: helper-pods-fit copy-back-can-connect
+  The Pods of the copy have namespaces of their own, and connect within the cluster: helper-pods-fit copy-back-can-connect copy-back-can-keep-files
   Only local volumes change their node: app-keeps-no-data image-names-are-plain same-ceph volume-is-retained
   A webhook that refused the replacement of its own Pod would already have failed at any restart: api-server-works-without-the-app
   The Pod reads the time zone of its new node, as after any restart on another node: local-time-is-kept

@@ -52,7 +52,7 @@ _CONFIRMATIONS = {"source-is-empty": MAY_BE_EMPTY, "other-volume": COPY_ANYWAY}
 _NEEDS_A_NEW_VOLUME = ("no-room", NO_ROOM_TO_KEEP, *_CONFIRMATIONS)
 #: With `seal`, the receiver ends after the pass, so the app can start without waiting for a Pod.
 _REQUESTS = {LAST: {"pass": "last", "seal": True}}
-_STORE_SIZE = "store_size"  # a value of a result: the bytes of a store for the files that the pass has seen
+STORE_SIZE = "store_size"  # a value of a result: the bytes of a store for the files that the pass has seen
 _LONGEST_PAUSE = 2.0  # seconds between two looks at the progress
 _FIRST_REMINDER = 0.7  # seconds; a request usually arrives in 0.2
 _USUAL_START = 10.0  # seconds until a receiver listens, and its node port leads to it
@@ -170,7 +170,7 @@ class CopyVolume(_OfPass):
     def _store_size(self, context: Context) -> int:
         """For the files on K3s. 0: they were not measured, as by an earlier release, or the store is for those on Talos."""
         result = context.results.get(f"copy-{LAST}:source/{self.label}") if self._pass.writer.system == "source" else None
-        return int(result.values.get(_STORE_SIZE, 0)) if result is not None else 0
+        return int(result.values.get(STORE_SIZE, 0)) if result is not None else 0
 
     def _need_of_store(self, context: Context) -> str:
         """Only an option of the operator lets a copy keep files in the app's volume."""
@@ -396,14 +396,14 @@ class CopyVolume(_OfPass):
         text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
         if "entries" in line:
             text = f"{line['entries']} files and directories, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
-            values[_STORE_SIZE] = size_for(line["entries"], line["bytes"])
+            values[STORE_SIZE] = size_for(line["entries"], line["bytes"])
         if NO_RETURN in line:
             values[NO_RETURN] = line[NO_RETURN] and copies_of(context).for_display(self._pass.pod(self.sender), line[NO_RETURN])
         seen = self._exposed_files(line)
         values |= {kept_files.EXPOSED: seen} if seen else {}
         if self.copy == TIMED and not self.copies_back:
             warnings += self._warnings_of_exposed_files(seen, context)
-            values |= self._forecast(status, values.get(_STORE_SIZE, 0), context)
+            values |= self._forecast(status, values.get(STORE_SIZE, 0), context)
         fix = ""
         if line.get("kept"):  # a rollback names it at its end
             where, fix = self._where_kept(status, context)
@@ -432,7 +432,7 @@ class CopyVolume(_OfPass):
         if why := status["why_no_store"]:
             sentences.append(self.kept_files(context).forecast(why))
         of_rollback = KeptFiles(context, Ref("source", CLAIM, self.namespace, self.claim), store_size)
-        if why := of_rollback.why_exposed():  # an automatic rollback asks nobody
+        if of_rollback.named_claim and (why := of_rollback.why_exposed()):  # `copy-back-can-connect` reports the lack of a store
             sentences.append(of_rollback.forecast(why))
         return {FOR_THE_QUESTION: " ".join(sentences)} if sentences else {}
 

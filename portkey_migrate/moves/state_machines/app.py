@@ -28,6 +28,7 @@ PREPARATION = (
     "claim-name-is-free",
     "claims-fit-their-definitions",
     "clusters-are-different",
+    "copy-back-can-keep-files",
     "csi-secrets-are-there",
     "databases-can-be-read",
     "dns-has-one-owner",

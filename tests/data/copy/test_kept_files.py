@@ -12,15 +12,17 @@ from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, SEND_AGAIN, ok
+from portkey_migrate.data.copy.checks import copy_back_can_connect, copy_back_can_keep_files
 from portkey_migrate.data.copy.copies import HELPERS, Pass
 from portkey_migrate.data.copy.kept_place import NO_STORE
-from portkey_migrate.data.copy.steps import CopyVolume
+from portkey_migrate.data.copy.steps import NO_RETURN, CopyVolume
 from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves.finish.discovery import kept_files, stores
 from portkey_migrate.moves.recorded.copies_back import begun_without_claim, cannot_keep, exposures, lacking_stores, without_copies
 from portkey_migrate.moves.recorded.stored_items import from_data, to_data
 from tests.data.copy.test_copies import BACK, DONE, FORWARD, TIMED, Home
+from tests.support.accepting import accepting
 from tests.support.cluster_with_pods import APP, KEY
 
 EARLY = CopyVolume(APP, APP, "target", "again")
@@ -156,16 +158,24 @@ def test_copy_back_of_files_that_were_not_measured_gets_a_claim_as_large_as_that
 
 
 @pytest.mark.parametrize("why", OBSTACLES)
-def test_known_lack_of_a_store_refuses_a_rollback_and_is_said_before_the_move(home, why):
+def test_known_lack_of_a_store_refuses_a_rollback_and_the_move(home, why):
+    home.results[f"copy-again:source/{APP}"] = ok(**{NO_RETURN: ""})
+    change = home.start(TIMED)
+    home.answer(**DONE)
+    home.results[TIMED.name] = home.verify(TIMED, change)
+    checks = (copy_back_can_keep_files, copy_back_can_connect)
+    assert [check(home.context()).verdict for check in checks] == ["ok", "ok"]
+
     OBSTACLES[why](home.clusters["source"])
     rows = [NewRow(EARLY.name, to_data(EARLY))]
     assert (exposures(rows, home.context()), why in lacking_stores(rows, home.context())[APP]) == ({}, True)
     assert lacking_stores([NewRow(EARLY.name, to_data(replace(EARLY, keeps_in_volume=True)))], home.context()) == {}
 
-    change = home.start(TIMED)
-    home.answer(**DONE)
-    said = home.verify(TIMED, change).values[FOR_THE_QUESTION]
-    assert (why in said, "an automatic rollback does not copy new data back" in said) == (True, True)
+    for check in checks:
+        result = check(home.context())
+        assert (result.verdict, why in result.message, "- app/notes:copy-back:notes/notes" in result.fix) == ("block", True, True)
+    home.plan = accepting(home.plan, "app/notes:copy-back:notes/notes")
+    assert why in copy_back_can_connect(home.context()).values[FOR_THE_QUESTION]
 
 
 def test_named_claim_that_the_app_mounts_is_no_protection(home):

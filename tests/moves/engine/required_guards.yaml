@@ -5,6 +5,7 @@ app:
   advance planned prepared: &app-prepared >-
     is-in-the-plan rollback-is-complete needs-are-met operator-can-answer app-is-as-planned app-is-not-on-the-target app-keeps-no-data
     backup-is-fresh backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clusters-are-different
+    copy-back-can-keep-files
     backups-can-continue claims-fit-their-definitions flux-mounts-no-copied-folder flux-pause-is-tolerated finished-jobs-do-not-run-again
     csi-secrets-are-there databases-can-be-read dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app flux-can-take-over folders-have-no-other-writers
     images-fit-the-machines

@@ -117,6 +117,9 @@ def test_claim_on_talos_ends_with_the_volume_of_the_app_and_the_one_on_k3s_stays
 @in_home("copies", Renamed("fetcher", "feeds"))
 def test_rollback_that_a_quota_denies_a_claim_keeps_files_in_the_volume_only_on_request(case):
     case.source.kubectl("--namespace=feeds", "create", "quota", "claims", "--hard=persistentvolumeclaims=1")
+    wait_for("the status of the quota", lambda: case.source.kubectl("--namespace=feeds", "get", "quota/claims", "--output=jsonpath={.status.used}"))
+    refusal = case.migrate("preflight app feeds", status=3)
+    assert ("copy-back-can-keep-files" in refusal, case.accept_losses(refusal)) == (True, ["app/feeds:copy-back"])
     on_k3s, _ = move_and_change_password(case, "feeds")
     assert re.search("no PVC of their own: .*exceeded quota: claims", case.migrate("rollback app feeds -y", status=3))
     assert (case.served_by("http://feeds.home.arpa/"), [*on_k3s.glob(".portkey-migrate-kept*")]) == ("cellar", [])

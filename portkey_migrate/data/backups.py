@@ -299,7 +299,8 @@ def backups_can_continue(context: Context) -> CheckResult:
     """Talos has the StorageClasses and VolumeSnapshotClasses that the app's ReplicationSources name, and storage that supports their `copyMethod`."""
     sources = ((ref, context.get(ref).object) for ref in _backups(context, "source"))
     results = (result for ref, source in sources if source is not None for result in _obstacles(context, ref, source))
-    return worst_of(results, ok("no backup needs anything that Talos is known to lack")).changed(values={"cluster": "both"})
+    worst = worst_of(results, ok("no backup needs anything that Talos is known to lack"))
+    return worst.changed(values={**worst.values, "cluster": "both"})
 
 
 def _names_of(context: Context, side: str, kind: str) -> list[str] | None:

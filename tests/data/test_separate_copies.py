@@ -129,7 +129,7 @@ def test_harmless_mount_raises_no_alarm(other):
     ("other", "lines"),
     [
         (mounting("other", host_path("/srv")), {"host-paths": ("/srv/",)}),
-        (mounting("other", host_path("/srv")), {"objects": ("Deployment/home/other",)}),
+        (mounting("other", host_path("/srv")), {"objects": ("Deployment/home/other",), "host-paths": ("/srv",)}),
         (claiming("other", local("/srv")), {"claims": ("home/other",)}),
         (mounting("other", nfs("/srv")), {"nfs": ("192.0.2.11:/srv",)}),
     ],
@@ -137,6 +137,13 @@ def test_harmless_mount_raises_no_alarm(other):
 def test_what_the_plan_leaves_behind_gets_no_second_copy(other, lines):
     assert "a copy would separate them" in refusal([*NOTES, *other])
     assert refusal([*NOTES, *other], leave_behind=lines) == ""
+
+
+def test_writer_that_is_left_behind_without_its_folder_is_a_known_loss():
+    lines = {"objects": ("Deployment/home/other",)}
+    said = refusal([*NOTES, *mounting("other", host_path("/srv"))], leave_behind=lines)
+    assert ("- app/notes:separate-copies:home/other" in said, "host-paths" in said) == (True, True)
+    assert refusal([*NOTES, *mounting("other", host_path("/srv"), reads=True)], leave_behind=lines) == ""
 
 
 @pytest.mark.parametrize("settings", [{"reads": True}, {"spec": {"replicas": 0}}])

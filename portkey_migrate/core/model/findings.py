@@ -28,6 +28,8 @@ FINDINGS: dict[str, Row] = {
     "pod-addresses": Risk("Pods that have saved each other's IP addresses, if no trial shows that they find each other again", "workload"),
     "runs-twice": Risk("a program that must not run twice, in an app with `method: stateless`", ""),
     "acls": Risk("ACLs or extended attributes that the volume on Talos cannot store", "PVC"),
+    "fs-group": Loss("the group and mode of the files in a `hostPath`, if Talos applies an `fsGroup` to their copy", "PVC"),
+    "disk-owner": Loss("the owner and mode of the top directory of a data disk, if the app mounts that directory", "mount point"),
     "in-memory": Risk("Redis or Valkey keys that are lost with their Pod", "workload"),
     "waiting": Risk("Pods that fit on no other node in a drain", "app, or else namespace"),
     "restart": Risk("an app that a drain restarts outside its `window`", "app"),
@@ -77,8 +79,10 @@ FINDINGS: dict[str, Row] = {
     "backup": Risk("an overdue Longhorn or Velero backup", "PVC"),
     "later-machine": Risk("a check that a node fails before its turn; its own conversion still requires it", "check"),
     "trusted-proxies": Risk("a list of trusted proxies without Talos, in an all-at-once migration", "container"),
-    "copy-back": Loss("what the app writes on Talos, in a rollback whose copy cannot reach K3s", "PVC"),
-    "separate-copies": Loss("the changes to a copied directory, for another PVC or mount that does not write to it", "that PVC or workload"),
+    "copy-back": Loss("what the app writes on Talos, in a rollback whose copy cannot reach K3s or keep the old files", "PVC"),
+    "separate-copies": Loss(
+        "the changes to a copied directory, for another PVC or mount that only reads it or is left behind", "that PVC or workload"
+    ),
     "dhcp": Loss("a DHCP server that stops with a node", "workload or program"),
     "emmc": Loss("the way back to K3s, on a board whose eMMC has K3s and is overwritten for Talos", ""),
     "k3s-options": Loss("K3s options that Talos does not get, or the taints of control planes; one line counts for all nodes", "option"),

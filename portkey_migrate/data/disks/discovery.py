@@ -4,23 +4,29 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import dropwhile
 from pathlib import PurePosixPath
+from stat import S_IWGRP, S_IWOTH
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.findings import judged
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
+from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.ways import DISK
 from portkey_migrate.core.text import listed
+from portkey_migrate.data.disks import indirect_users
 from portkey_migrate.data.volumes.node_folders import way_to_copy
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import CONTROLLERS, ObjectMeta
+from portkey_migrate.inspection.assignment.objects import CONTROLLERS, ObjectMeta, read_cluster
 from portkey_migrate.inspection.assignment.reading import refuse
 from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.inspection.nodes.machine_data import NFS, MachineData
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
+from portkey_migrate.inspection.storage import longhorn_settings
 from portkey_migrate.inspection.storage.nfs import overlap, share_of
 from portkey_migrate.inspection.storage.ways import Ways
 from portkey_migrate.systems.k3s.hardware import is_needed_by_system
@@ -40,7 +46,28 @@ def with_disks(app: App, volumes: Sequence[Volume], assignment: Assignment, cont
         if others := sorted(set(_other_users(app, disk, found, assignment))):
             fix = "in phases/apps.yaml, combine all its users into one app with `select`, and give all volumes on it the way `disk`"
             refuse(app, f"{disk} would be taken from {listed(others)}", fix)
+        if others := sorted(set(_indirect_users(app, disk, found, assignment, context))):
+            fix = "take the disk out of Longhorn or mergerfs, and let workloads mount it by its own path. Or use the way `copy` in phases/apps.yaml"
+            refuse(app, f"{disk} would be taken from {listed(others)}", fix)
+    for disk in dict.fromkeys(volume.disk for volume in found if volume.disk and volume.path_on_disk == LINK_TO_TOP):
+        _refuse_loss_of_owner(app, disk, context)
     return found
+
+
+def loss_of_owner(disk: DataDisk) -> str:
+    """What an app that mounts the top directory loses; "" if only root could write there on K3s."""
+    owner, _, mode = disk.top.partition(" ")
+    if owner.startswith("0:") and not int(mode, 8) & (S_IWGRP | S_IWOTH):
+        return ""
+    return f"Talos sets the top directory of {disk.mount} (now {disk.top}) to owner root and mode 755, so only root can create files directly in it"
+
+
+def _refuse_loss_of_owner(app: App, disk: DataDisk, context: Context) -> None:
+    if what := loss_of_owner(disk):
+        fix = "let the app mount only directories below it"
+        result = judged(context.plan, [Finding(f"app/{app.name}", "disk-owner", disk.mount)], block(what, fix))
+        if not result.passes:
+            refuse(app, result.message, result.fixes)
 
 
 def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Context) -> Volume:
@@ -121,11 +148,30 @@ def _other_users(app: App, disk: DataDisk, volumes: Sequence[Volume], assignment
     others = (key for key in assignment.index.workloads if key.kind in CONTROLLERS and key not in assignment.apps[app.name].workloads)
     mounted = ((key, claim) for key in others for pods in assignment.pods_of(key) for claim in claims_of({"spec": pods.spec}))
     yield from (f"{key.kind} {key.namespace}/{key.name}" for key, claim in mounted if f"{key.namespace}/{claim}" in claims)
+    yield from (what for folder, what in _other_folders(app, disk, volumes, assignment) if overlap(f":{folder}", f":{disk.mount}"))
+
+
+def _indirect_users(app: App, disk: DataDisk, volumes: Sequence[Volume], assignment: Assignment, context: Context) -> list[str]:
+    """Longhorn, mergerfs, and volumes whose path has a symbolic link to the disk."""
+    users = {folder: f"{what} (through a symbolic link)" for folder, what in _other_folders(app, disk, volumes, assignment)}
+    for node in read_cluster(context, "source").list(longhorn_settings.NODE):
+        of_longhorn = longhorn_settings.layout_in(node).disks if ObjectMeta(node).name == disk.node else ()
+        users |= {one.path: f"Longhorn's disk {one.path}" for one in of_longhorn}
+    try:
+        output = hosts_of(context).output(disk.machine, indirect_users.command([*users]))
+        return [users.get(user, user) for user in indirect_users.users(output, [*users], disk.mount)]
+    except Unreachable as error:
+        refuse(app, f"the users of {disk} are not known: {error.what}: {error.why}", [Fix(to_copy=str(hint)) for hint in error.hints])
+
+
+def _other_folders(app: App, disk: DataDisk, volumes: Sequence[Volume], assignment: Assignment) -> Iterator[tuple[str, str]]:
+    """Each folder of the disk's node that does not move with the disk, and who uses it."""
+    claims = {f"{volume.namespace}/{volume.claim}" for volume in volumes if volume.disk == disk}
     workloads = [f"{key.kind} {key.namespace}/{key.name}" for key in assignment.apps[app.name].workloads]
     own = {(volume.folder, workload) for volume in volumes if volume.disk for workload in workloads} | {(claim, "") for claim in claims}
     for data in MachineData(assignment.index).on_machines():
         bound = assignment.objects.get(ObjectKey("PersistentVolume", "", data.volume)) or {}
         exported = (data.name if data.key == NFS else share_of(bound)).rpartition(":")[2]
         folder = data.name if data.user else "" if value_at(bound, MADE_BY_FIELD) else path_of(bound) or exported
-        if folder and disk.node in data.machines and overlap(f":{folder}", f":{disk.mount}") and (data.name, data.user) not in own:
-            yield data.what
+        if folder and disk.node in data.machines and (data.name, data.user) not in own:
+            yield folder, data.what

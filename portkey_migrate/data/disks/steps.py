@@ -10,17 +10,16 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
-from portkey_migrate.core.model.hardware import DataDisk
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
-from portkey_migrate.data.disks.discovery import read_location
+from portkey_migrate.data.disks.discovery import loss_of_owner, read_location
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.placement import Place
 from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.existing_volumes import EXISTING_VOLUME
 
-_TOP_ON_TALOS = "0:0 755"
 _CASE = "test_data_disks.py::test_app_moves_with_its_disk_and_starts_with_no_other"
 _SHARED_DISK = "../data/disks/test_other_users.py::test_talos_mounts_no_disk_that_k3s_would_mount_at_its_next_start"
 _SOURCES = "facts/talos#a-disk-with-data"
@@ -132,9 +131,8 @@ def data_disks_can_move(context: Context) -> CheckResult:
         for disk in disks
         if disk.target_node != disk.node
     ]
-    if changed := ", ".join(f"{disk.mount} (now {disk.top})" for disk in disks if disk.top != _TOP_ON_TALOS):
-        reset = f"Talos sets the top directory of {changed} to owner root and mode 755, so only root can create files directly in it"
-        return warn(reset, "let the app write only to directories below it", **{FOR_THE_QUESTION: " ".join([*notes, f"{reset}."])})
+    whole = dict.fromkeys(volume.disk for volume in inventory_of(context).volumes if volume.disk and volume.path_on_disk == LINK_TO_TOP)
+    notes += [f"Known loss: {loss}." for loss in map(loss_of_owner, whole) if loss]
     return ok("Talos can mount each disk", **({FOR_THE_QUESTION: " ".join(notes)} if notes else {}))
 
 

@@ -19,6 +19,7 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, warn, wor
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.claims import CLAIM, CLASS, NOT_COPIED, spec_of_copy
+from portkey_migrate.data.volumes.fs_group import changes_of_group
 from portkey_migrate.data.volumes.retention import ProtectCopy, RetainCopy
 from portkey_migrate.inspection.assignment.deployers import deployer_of
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
@@ -78,8 +79,8 @@ class KeepFromFlux(ProtectCopy):
     settled_by=("commit",),
 )
 def claims_fit_their_definitions(context: Context) -> CheckResult:
-    """The copy of each PVC will be as Git or its chart defines it, or GitOps will leave it alone."""
-    results = []
+    """The copy of each PVC will be as Git or its chart defines it, or GitOps will leave it alone. No `fsGroup` changes its files."""
+    results = [result for volume in inventory_of(context).copied for result in changes_of_group(context, volume)]
     advised: set[str] = set()
     for volume in _defined_volumes(inventory_of(context)):
         original = context.get(Ref("source", CLAIM, volume.namespace, volume.claim)).object
@@ -88,7 +89,8 @@ def claims_fit_their_definitions(context: Context) -> CheckResult:
         if deployer_of(original) and context.uses("target", FLUX):
             results.append(warn(f"Flux will not update PVC {volume.namespace}/{volume.claim} on Talos: it differs from Git in {listed(fields)}"))
         results += _refusals(original, fields, "source", context, advised)
-    return worst_of(results, ok("no copy will differ from its definition")).changed(values={"cluster": "both"})
+    worst = worst_of(results, ok("no copy will differ from its definition"))
+    return worst.changed(values={**worst.values, "cluster": "both"})
 
 
 @check(real_case=_CASE, sources="facts/kubernetes#fields-that-cannot-change, facts/flux#drift")

@@ -1,7 +1,7 @@
 """Judges the other accesses to a folder that a move copies. After the copy, they and the app would no longer see each other's changes.
 
-What another one writes would never reach the app, and a rollback would replace it. So that is refused for each plan. One that only reads, or
-is stopped, is a known loss.
+What another one writes would never reach the app, and a rollback would replace it. So that is refused for each plan. One that only reads, is
+stopped, or is left behind without its folder, is a known loss.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -49,7 +49,7 @@ class Separation:
         """Raises `Blocked` unless the plan may go on with a warning."""
         if refusal := self._refusal():
             refuse(self.app, refusal.message, refusal.fixes)
-        if self.plan is not None and (readers := self._separated()):
+        if self.plan is not None and (readers := self._losing()):
             findings = [Finding(f"app/{self.app.name}", _LOSS, name) for name in _objects(readers)]
             result = judged(self.plan, findings, block(self._sentence(readers), self._fixes(readers)))
             if not result.passes:
@@ -58,9 +58,9 @@ class Separation:
     def results(self, context: Context) -> Iterator[CheckResult]:
         if refusal := self._refusal():
             yield refusal
-        elif readers := self._separated():
+        elif readers := self._losing():
             yield report(context, _LOSS, _objects(readers), self._sentence(readers), self._fixes(readers))
-        if writers := [other.what for other in self._users() if other.writes and self._is_left_behind(other)]:
+        if writers := [other.what for other in self._users() if other.writes and self._is_given_up(other)]:
             yield warn(f"the copy of {self._subject} lacks what is written later to {listed(writers)}, which the plan leaves behind")
 
     # ---- who counts ----
@@ -72,6 +72,11 @@ class Separation:
 
     def _separated(self) -> list[Access]:
         return [other for other in self._users() if not self._is_left_behind(other) and not self._is_stated(other)]
+
+    def _losing(self) -> list[Access]:
+        """A workload that is left behind goes on writing to files that nobody copies any more."""
+        writers = (other for other in self._users() if other.writes and self._is_left_behind(other) and not self._is_given_up(other))
+        return [*self._separated(), *writers]
 
     def _refusal(self) -> CheckResult | None:
         separated = self._separated()
@@ -91,6 +96,10 @@ class Separation:
         return not self.is_outside or any(_states_copy(app, other) for app in apps)
 
     def _is_left_behind(self, other: Access) -> bool:
+        return self._is_given_up(other) or (other.key != CLAIMS and self._category(_key(other.users[0])) == "left-behind")
+
+    def _is_given_up(self, other: Access) -> bool:
+        """Whether the plan names the data itself, and not only a workload that mounts it."""
         if self.plan is None or self.assignment is None:
             return False
         if other.name.rstrip("/") in (name.rstrip("/") for name in self.plan.leave_behind.get(other.key, ())):
@@ -98,7 +107,7 @@ class Separation:
         key = _claim(other) if other.key == CLAIMS else _key(other.users[0])
         apps = (self.plan.apps[name] for name in self._apps_of(key) if name in self.plan.apps)
         given_up = {name.rstrip("/") for app in apps for name in app.leave_behind}
-        return other.name in given_up or self._category(key) == "left-behind"
+        return other.name in given_up or (other.key == CLAIMS and self._category(key) == "left-behind")
 
     def _is_platform(self, other: Access) -> bool:
         """Such programs mount more than they use, and get no copy."""
@@ -123,6 +132,9 @@ class Separation:
 
     def _fixes(self, others: Sequence[Access]) -> list[Fix]:
         own = self.own
+        if all(map(self._is_left_behind, others)):
+            names = {other.key: sorted({one.name for one in others if one.key == other.key}) for other in others}
+            return [FileEdit("if you need nothing that is written there later, add to phases/migration.yaml:"), *lines_to_leave(self.plan, names)]
         if self.is_outside:
             return [FileEdit(f"let both clusters mount the share: remove {own.name} from `volumes` in phases/apps.yaml")]
         if unused := [str(_claim(access)) for access in (own, *others) if not access.users]:

@@ -16,6 +16,7 @@ from portkey_migrate.core.items import Question
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Node, Observation, Selector
 from portkey_migrate.core.model.hardware import Disk, Hardware
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.core.model.ways import VolumeSettings
 from portkey_migrate.core.recipes import applicable
@@ -35,6 +36,7 @@ from portkey_migrate.planning.files.folders import refusals
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.systems.k3s.mounts import Location
+from tests.support.accepting import accepting
 from tests.support.fake_cluster import FakeCluster
 from tests.support.homes import answer, context_of, home_with_objects, load, planning_case, write
 from tests.support.manifests import assigned, claim, manifest, of_kustomization, of_release, plan, workload
@@ -51,16 +53,24 @@ PLAYER = {"outage": 900, "volumes": {"/mnt/disk": ON_DISK}}
 FETCHER = workload("Deployment/fetcher/fetcher", pods={"volumes": [{"name": "films", "hostPath": {"path": "/mnt/disk/films"}}]})
 
 
-def hosts_with(place):
+def hosts_with(place, links=()):
+    """`links`: pairs of a folder and the path to which it leads."""
     hosts = SimpleNamespace(place=place)
-    hosts.output = lambda _, line: "\n".join(hosts.place._replace(path=shlex.split(line.partition(")")[0])[-1])) + "\n"
+
+    def output(_, line):
+        if line.startswith("for folder in"):
+            return "".join(f"{dict(links).get(folder, folder)}\n" for folder in shlex.split(line.partition(";")[0])[3:]) + "end\n"
+        return "\n".join(hosts.place._replace(path=shlex.split(line.partition(")")[0])[-1])) + "\n"
+
+    hosts.output = output
     return hosts
 
 
-def player(more=(), place=PLACE, node_names=(("strong", "small"),), **settings):
+def player(more=(), place=PLACE, node_names=(("strong", "small"),), links=(), accepted=(), **settings):
     """The context of the app, with its inventory."""
     whole = replace(plan({"player": PLAYER | settings}), nodes=NODES, node_names=dict(node_names))
-    systems = {"source": FakeCluster([*OBJECTS, *more]), "hosts": hosts_with(place)}
+    whole = accepting(whole, *accepted)
+    systems = {"source": FakeCluster([*OBJECTS, *more]), "hosts": hosts_with(place, links)}
     context = Context("app/player", "", None, systems, None, None, migration=NothingBegun(), app=whole.apps["player"], plan=whole)
     context.inventory = read_inventory(context.app, context, methods.METHODS[context.app.method].guarantee.data)
     context.migration.expected = context.migration.recorded = lambda _: context.inventory
@@ -134,6 +144,10 @@ def test_folders_inside_each_other_move_with_one_disk():
         ({"method": "singleton"}, "its method keeps no data"),
         ({"more": [FETCHER]}, "would be taken from /mnt/disk/films of Deployment fetcher/fetcher"),
         ({"more": claim("other", "music", local={"path": "/mnt/disk/music"})}, "would be taken from PVC other/music"),
+        ({"more": claim("other", "music", local={"path": "/music"}), "links": [("/music", "/mnt/disk/music")]}, "other/music.*symbolic link"),
+        ({"more": [manifest("Node.longhorn.io/longhorn-system/strong", {"disks": {"a": {"path": "/mnt/disk/a"}}})]}, "Longhorn's disk /mnt/disk/a"),
+        ({"place": PLACE._replace(top="1000:1000 755")}, "only root can create files"),
+        ({"place": PLACE._replace(top="0:100 2775")}, "only root can create files"),
         ({"method": "handover", "volumes": {"/mnt/disk": ON_DISK, "player/library": ON_DISK}}, "is not a directory on a single node"),
         ({"volumes": {"/mnt/disk": ON_DISK, "/mnt/disc": ON_DISK}}, "the plan names the volume /mnt/disc"),
     ],
@@ -141,6 +155,11 @@ def test_folders_inside_each_other_move_with_one_disk():
 def test_refusal_before_anything_changes(change, reason):
     with pytest.raises(Blocked, match=reason):
         player(**change)
+
+
+def test_question_names_the_accepted_loss_of_the_owner_of_the_top_directory():
+    context = player(place=PLACE._replace(top="1000:1000 755"), accepted=["app/player:disk-owner:/mnt/disk"], strategy=ALL_AT_ONCE)
+    assert "Known loss: Talos sets the top directory of /mnt/disk" in data_disks_can_move(context).values[FOR_THE_QUESTION]
 
 
 def test_local_volume_moves_with_its_disk_unless_a_chart_defines_it():

@@ -114,7 +114,8 @@ def needs_nofail(case, player):
     player.set_fstab("defaults")
     assert "the option nofail" in case.migrate("advance app player -y", status=3)
     player.set_fstab("noatime,nofail")
-    assert "only root can create files" in case.migrate("advance app player --to prepared -y")
+    assert case.accept_losses(case.migrate("advance app player -y", status=3)) == ["app/player:disk-owner"]
+    case.migrate("advance app player --to prepared -y")
     player.attic.run(f"chmod 770 {MOUNT}")
     output = player.do("advance app player --to protected", None)
     assert "data-disks-can-move: the disk /var/mnt/disk of attic has changed its UUID, owner or mode" in output
@@ -222,6 +223,7 @@ def is_not_erased(home, player):
     player.set_fstab("defaults")
     home.write_plan("--strategy all-at-once")
     home.edit("apps.yaml", {"apps": {"player": {"volumes": {MOUNT: "disk", "player/music": "disk"}}}})
+    home.edit("migration.yaml", {"accept-losses": [f"app/player:disk-owner:{MOUNT}"]})
     home.edit("migration.yaml", {"all-at-once": {"exports": f"rest:http://{COMPUTER}:8000/home"}, "nodes": {"shed": {"install-disk": "/dev/sdc"}}})
     assert "which an app keeps as its data disk" in home.migrate("preflight node shed", status=3)
     home.edit("migration.yaml", {"nodes": {"shed": {"install-disk": "/dev/sdb"}}})

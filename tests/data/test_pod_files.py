@@ -81,7 +81,7 @@ def look(clusters):  # noqa: F811 - a fixture
         ("claim:/data", "/data/app.db", LATER, "ok"),
         ("claim:/data", "/database/app.db", LATER, "block"),
         ("claim:/bitnami", "/data/dump.rdb", LATER, "block"),
-        ("data:/data", "/data/dump.rdb", LATER, "warn"),
+        ("data:/data", "/data/dump.rdb", LATER, "block"),
         ("data:/data", "/data/appendonlydir/appendonly.aof.1.incr.aof", LATER, "block"),
         ("", "/config/config.xml", AT_START, "block"),
         ("", "/config/caddy/autosave.json", AT_START, "ok"),
@@ -109,7 +109,9 @@ def look(clusters):  # noqa: F811 - a fixture
         ("", "/home/node/.pm2/state", AT_START, "ok"),
         ("", "/app/backend/.web_secret_key", AT_START, "warn"),
         ("", "/app/keyboard.js", AT_START, "ok"),
-        ("", "/notes.json", LATER, "warn"),
+        ("", "/notes.json", LATER, "block"),
+        ("", "/srv/wiki/page.md", LATER, "block"),
+        ("", "/home/node/.mongodb/mongosh/config", LATER, "warn"),
     ],
 )
 def test_place_name_and_time_of_a_file_decide(look, mount, path, written, verdict):

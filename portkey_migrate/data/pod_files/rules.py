@@ -5,6 +5,7 @@ from fnmatch import translate
 from posixpath import basename, dirname
 from typing import Literal
 
+from portkey_migrate.data.memory.recognition import is_server
 from portkey_migrate.data.pod_files.containers import OWN_FILES, Container, File, Mount, Search
 
 #: Not even a database in them is data: a program builds it again from other files.
@@ -49,7 +50,7 @@ def judge(container: Container, file: File) -> Verdict:
     if is_database or _is_in_own_folder(container, file):
         return "data"
     if file.path.endswith(".rdb"):  # Redis saves this snapshot by default, also if it is only a cache
-        return "data" if container.claim_mounts else "doubtful"
+        return "doubtful" if is_server(container.program) and not container.claim_mounts else "data"  # the plan decides about a server's keys
     is_at_data_place = is_data_volume(mount) or folder.split("/")[1] in _DATA_WORDS
     # An app that finds its data in a claim takes itself for installed, so its next start need not write what the first one did.
     is_written_again = container.is_from_start(file) and not (container.claim_mounts and _DATA_WORDS & {*folder.split("/")})
@@ -58,7 +59,9 @@ def judge(container: Container, file: File) -> Verdict:
         return "no data"
     if is_rendered:  # the next start would make another key
         return "doubtful" if _KEY_FILE.search(basename(file.path)) else "no data"
-    return "data" if mount.kind != OWN_FILES or data_folder(folder) else "doubtful"
+    # Shells and command-line clients leave their settings in hidden files.
+    is_from_use = file.size and not container.is_from_start(file) and "/." not in file.path
+    return "data" if mount.kind != OWN_FILES or data_folder(folder) or is_from_use else "doubtful"
 
 
 def _is_in_own_folder(container: Container, file: File) -> bool:

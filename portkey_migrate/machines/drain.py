@@ -1,6 +1,7 @@
 """Drains: moves the Pods of a cordoned node to other nodes. The object `Drain` lists what is left (`systems/kube/drain.py`)."""
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from portkey_migrate.apps.workloads.next_pods import obstacles_to_restart
@@ -208,6 +209,21 @@ def waiting_apps_can_move(context: Context) -> CheckResult:
         answers = {entry.place.key: entry.answer.stored() for entry in read_answers(context, inventory)[0] if not entry.has_failed}
         records[f"app/{app}"] = {"answers": answers, "digests": digests_of(pods)}
     return ok(f"recorded {listed([*records])}" if records else "no app will wait", cluster="source", **{RECORDED_ANSWERS: records})
+
+
+def hosts_that_wait(context: Context, node: Node) -> set[str]:
+    """The host names of the apps that the plan lets wait, and that stay down after the drain of this node."""
+    if not context.plan.accepted("waiting", f"node/{node.name}"):
+        return set()
+    pods = [pod for pod in pods_on(context, node.name) if may_wait(pod, node, context)]
+    places = [other for other in places_of(context, "source") if ObjectMeta(other.node).name != node.name]
+    names: set[str] = set()
+    for pod, _ in place(pods, places):
+        for app in apps_of_pod(context, "source", pod):
+            with suppress(Blocked):  # `waiting-apps-can-move` reports that
+                inventory = context.migration.expected(f"app/{app}")
+                names.update(host.name for host in (inventory.hosts if isinstance(inventory, AppInventory) else ()))
+    return names
 
 
 def _with_reasons(pods: Sequence[tuple[Mapping[str, Any], str]]) -> str:

@@ -3,6 +3,9 @@
 import json
 from base64 import b64encode
 
+import pytest
+import yaml
+
 from tests.homes.remedies import add_patch
 from tests.support.manifests import manifest, website
 
@@ -43,6 +46,22 @@ def test_registry_of_an_app_may_not_stop_with_the_node(load):
     assert (result["verdict"], f"- node/attic:registry:{ATTIC}:5000" in result["fix"]) == ("block", True)
     add_patch(home, mirror(f"{ATTIC}:5000", "http://nas.example:5000"))
     assert result_of(home)["verdict"] == "ok"
+
+
+@pytest.mark.parametrize(("selector", "verdict"), [({"kubernetes.io/hostname": "attic"}, "block"), ({}, "ok")])
+def test_registry_behind_the_ingress_may_not_wait_for_the_node(load, selector, verdict):
+    deployment, service, route = website("hub", "hub", pods={"nodeSelector": selector})
+    template = deployment["spec"]["template"]
+    spec = {**template["spec"], "nodeName": "attic"}
+    pod = manifest("Pod/hub/hub-1", spec, labels=template["metadata"]["labels"], owner=deployment, status={"phase": "Running"})
+    pod["metadata"]["ownerReferences"][0]["controller"] = True
+    home = load("three-machines", manifest("Namespace//hub"), deployment, service, route, pod)
+    home.init()
+    plan = yaml.safe_load(home.read("phases/migration.yaml"))
+    plan["nodes"]["attic"]["accept-waiting"] = ["hub"]
+    (home.folder / "phases/migration.yaml").write_text(yaml.safe_dump(plan))
+    add_patch(home, mirror("*", f"https://{route['spec']['rules'][0]['host']}", has_fallback=False))
+    assert result_of(home)["verdict"] == verdict
 
 
 def test_rewrite_needs_a_path_on_talos(load):

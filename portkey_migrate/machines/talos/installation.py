@@ -36,6 +36,7 @@ from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.inspection.nodes import k3s_servers
 from portkey_migrate.inspection.nodes.k3s_servers import service_of
+from portkey_migrate.machines.drain import hosts_that_wait
 from portkey_migrate.machines.k3s import dhcp
 from portkey_migrate.machines.talos import boards, links
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, other_owner_of_mac, survey
@@ -363,7 +364,7 @@ def _lost_settings(context: Context, node: Node, host: str, old: _Settings, file
 def _stopped_registry(context: Context, node: Node, address: str, host: str, *, is_for_talos: bool) -> Iterator[CheckResult]:
     """A mirror on K3s does no harm if Talos can ask another host instead."""
     sources = {*_sources(documents_of(node, context.plan), host)}
-    on_node = {node.name, address}
+    on_node = {node.name, address, *context.remembered(f"hosts that wait for {node.name}", partial(hosts_that_wait, context, node))}
     on_k3s = addresses_of_k3s(context)
     if not sources or not sources <= {*_LOOPBACK, *on_node, *on_k3s}:
         return

@@ -76,7 +76,7 @@ class BindDigestPolicy(MakeDigestPolicy):
             return super().verify(change, context)
         for ref, fields in self._unpinning(context):
             if not kube_of(context, self.side).refusal_of_patch(ref, unflatten(fields)):
-                return not_yet(f"{ref.kind} {ref.name} can still lose its digests", **{RETRY_AFTER: 0.5})
+                return not_yet(f"{ref.kind} {ref.name} can still lose its digests", None, "the admission policy", **{RETRY_AFTER: 0.5})
         return ok("the pinned digests cannot be removed (checked with a dry run)")
 
 

@@ -344,6 +344,6 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
         return ok(f"only the app runs in {listed(inventory.namespaces)}", **values)
     if inventory.has_namespace_fence:
         again = Fix("prepare the app again", back_to_planned(context.subject))
-        return warn(f"an earlier release prepared the app, and its quota will also block the Pods of {listed(blocked)}", again, **values)
+        return block(f"an earlier release prepared the app, and its quota would also block the Pods of {listed(blocked)}", again, **values)
     fix = ["upgrade K3s to 1.30 or newer first", "or, if these are not part of the platform, add them to `select` of the app in phases/apps.yaml"]
     return block(f"K3s is older than 1.30, so a quota has to block Pod starts, and it would also block {listed(blocked)}", fix, **values)

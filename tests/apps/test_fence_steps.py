@@ -4,16 +4,17 @@ import re
 
 import pytest
 
-from portkey_migrate.apps.fence import LabelFence
+from portkey_migrate.apps.fence import LabelFence, fence_blocks_only_its_app
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import of_app, own_name
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import Change, Ref
+from portkey_migrate.core.model import AppInventory, Change, Member, Ref
 from portkey_migrate.traffic.earlier_releases.names import CLOSED
 from portkey_migrate.traffic.earlier_releases.traefik import TraefikCloseRoute, TraefikRoute
 from tests.support.fake_cluster import FakeCluster
 from tests.support.journals import EMPTY_PLAN
+from tests.support.manifests import workload
 
 NAMESPACE = Ref("source", "Namespace", "", "media")
 LABEL = r"metadata.labels.portkey-migrate\.io/fence-films"
@@ -34,6 +35,14 @@ def test_rollback_opens_a_fence_whose_label_was_removed_before_the_downtime():
     prepared = context(changes={"fence-off:source/media": Change(NAMESPACE, {LABEL: None}, {LABEL: "open"})})
     (undo,) = CLOSE.rollback(Change(NAMESPACE, {LABEL: None}, {LABEL: "closed"}), prepared)
     assert undo.after == {LABEL: "open"}
+
+
+def test_quota_of_an_earlier_release_is_not_closed_over_another_workload():
+    prepared = context(inventory=AppInventory((), (Member("Deployment", "films", 1, "media"),), (), (), "", ""))
+    prepared.systems["source"].put(workload("Deployment/media/films"))
+    assert fence_blocks_only_its_app(prepared).verdict == "ok"
+    prepared.systems["source"].put(workload("Deployment/media/music"))
+    assert fence_blocks_only_its_app(prepared.refresh()).verdict == "block"
 
 
 @pytest.mark.parametrize(("proxy", "closed"), [("pm-proxy-films", "pm-closed-films"), ("pm-proxy", "pm-closed")])

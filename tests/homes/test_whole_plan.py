@@ -130,7 +130,7 @@ def test_commit_that_flux_needs_is_demanded_before_talos_has_flux(load, talos):
 
 
 @BOTH_STRATEGIES
-def test_plan_that_copies_no_application_is_warned_before_talos_exists(load, all_at_once):
+def test_plan_that_copies_no_application_is_found_before_talos_exists(load, all_at_once):
     home = load("three-machines", "app-of-apps")
     home.init(all_at_once=all_at_once)
     remove_task(home, "root-tolerates-a-pause")
@@ -139,6 +139,7 @@ def test_plan_that_copies_no_application_is_warned_before_talos_exists(load, all
     assert "copy-applications" not in str(home.preflight(*first))
     remove_task(home, "copy-applications")
     assert "- { task: copy-applications }" in fix_of(home, "plan-can-finish", *first)
+    assert ("plan-can-finish" in blocks(home, *first)) == all_at_once
 
 
 # ---- what the plan provides ----

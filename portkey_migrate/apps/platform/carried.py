@@ -11,7 +11,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, arguments, file_lines
 from portkey_migrate.core.model import AppInventory, Task, flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn, worst_of
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -149,7 +149,7 @@ def _settings(context: Context) -> CheckResult:
             fix = Fix("copy the Sealed Secrets keys", f"migrate advance {arguments(f'task/{task}')}")
         return block(f"Talos lacks {listed(missing)}, which the app needs", fix, value=len(missing), threshold=0, cluster="target")
     if unread := sorted(kind for kind, manifests in lists.items() if manifests is None):  # the role of an earlier release
-        return warn(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
+        return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
     return ok("Talos has the settings that the app names", value=0, threshold=0, cluster="target")
 
 

@@ -13,6 +13,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import AppInventory, Plan
@@ -101,17 +102,24 @@ def _obstacles_of_the_platform(context: Context) -> list[CheckResult]:
 
 
 def _applications_reach_talos(context: Context) -> CheckResult:
-    """`target-gitops-is-paused` can demand them only once Talos exists. It is a warning, because a task of the owner's own can bring them too."""
+    """`target-gitops-is-paused` can demand them only once Talos exists. A task of the owner's own can bring them too.
+
+    If everything moves at once, that check comes when all apps are down, so the owner has to say so before.
+    """
     plan = context.plan
     if context.has_target or not context.uses("target", ARGOCD):
         return skip("the Applications on Talos are checked before each move")
     installed = [name for name, app in plan.apps.items() if app.installed]
+    results = []
     for application, apps in applications_of_apps(read_assignment(context), installed).items():
         for app in sorted(apps & plan.apps.keys()):
             if not task_for_method(tasks_before(context, f"app/{app}"), COPY_APPLICATIONS):
                 fix = FileEdit("unless you create it yourself, add after the task that installs Argo CD", f"- {{ task: {COPY_APPLICATIONS} }}")
-                return warn(f"app/{app} needs Application {application.name} on Talos, and no earlier task copies it", fix, cluster="source")
-    return ok("a task copies the Applications to Talos")
+                what = f"app/{app} needs Application {application.name} on Talos, and no earlier task copies it"
+                if not plan.moves_at_once:
+                    return warn(what, fix, cluster="source")
+                results.append(report(context, "settings", [f"Application/{application.name}"], what, fix, subject=f"app/{app}", cluster="source"))
+    return worst_of(results, ok("a task copies the Applications to Talos"))
 
 
 def _entries_for_routes(context: Context, unassigned: Sequence[str]) -> list[Fix]:

@@ -8,6 +8,7 @@ import pytest
 from portkey_migrate.apps.platform.carried import release_overrides, settings_are_on_target
 from portkey_migrate.commands.session.commands import CommandFailed, Commands
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Cluster, Observation, Plan, Ref, Task, tasks
 from portkey_migrate.core.model.changes import ObjectKey
@@ -78,8 +79,13 @@ def test_helm_does_not_start_without_the_values_or_with_an_address_of_k3s(consol
 def test_app_waits_for_the_setting_that_it_names(user, setting):
     name = str(ObjectKey.of(setting))
 
-    def verdict(on_talos, **changes):
+    def is_forbidden(*_):
+        raise Unreachable("it is forbidden", status=403)
+
+    def verdict(on_talos, *, may_list=True, **changes):
         systems = {"source": FakeCluster([user, setting]), **({} if on_talos is None else {"target": FakeCluster(on_talos)})}
+        if not may_list:
+            systems["target"].list = is_forbidden
         plan = replace(Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", ""), **changes)
         inventory = replace(APPS.typical("wiki", "none"), owned=(str(ObjectKey.of(user)),))
         return settings_are_on_target(
@@ -87,6 +93,7 @@ def test_app_waits_for_the_setting_that_it_names(user, setting):
         ).verdict
 
     assert (verdict([]), verdict([setting]), verdict([], leave_behind={"objects": [name]})) == ("block", "ok", "ok")
+    assert verdict([], may_list=False) == "unknown"
     assert (verdict(None), verdict(None, tasks={"copy": Task("copy", "copy-settings", copies=(name,))})) == ("warn", "ok")
 
 

@@ -16,10 +16,12 @@ from portkey_migrate.core.model import CLUSTERS, matches
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.writers import BY_HAND, CERT_MANAGER, SEALED_SECRETS, Values, is_credential, values_of, writer_of
 from portkey_migrate.inspection.workloads.images import digest
 from portkey_migrate.journal.to_undo import in_effect
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.traffic.answers.closed_routes import was_closed
 lazy from portkey_migrate.journal.queries import Queries
 
 SAME_ON_K3S = "Make the same change on K3s first"
@@ -120,6 +122,8 @@ class _Comparison:
         if not sides:
             returns = key.kind == "NetworkPolicy" and changed == ["target"] and self.target.own
             yield from [Difference(f"{key} was removed on {_named(changed)}", (), SAME_ON_K3S if returns else "")] if key.kind != IMAGE else []
+        elif key.kind in ROUTE_KINDS and was_closed(self.target.objects(key.kind).get(key, {})):
+            yield Difference(f"{key} is closed on Talos, because it has lost its login there")
         elif key.kind == IMAGE:
             yield self._image(key, sides)
         elif "target" not in sides:

@@ -13,10 +13,11 @@ from portkey_migrate.core.model import App, OpenPort
 from portkey_migrate.core.model.answers import CLOSED, WAITS, Answer
 from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.core.model.relays import Relay
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.local.http_get import fetch
 from portkey_migrate.traffic.addresses import ingress_address
-from portkey_migrate.traffic.answers import asking
+from portkey_migrate.traffic.answers import asking, at_commit
 from portkey_migrate.traffic.answers.checks import ANY_DIFFERENCE, compare, differences_since_the_move, hosts_answer_before_the_move
 from portkey_migrate.traffic.answers.record import Comparison
 from tests.support.speedtest import HOST, make_object, node, pod
@@ -73,6 +74,25 @@ def test_difference_on_talos_is_reported_with_its_remedy(home, before, now, verd
         assert message in result.message
         assert remedy in result.fix
         assert "null" not in result.fix
+
+
+@pytest.mark.parametrize(("of_the_pod", "verdict"), [(302, "block"), (200, "not-yet")])
+def test_redirect_of_the_app_in_place_of_a_login_is_an_exposure(home, of_the_pod, verdict):
+    home.clusters.source.proxy = home.clusters.target.proxy = lambda **_: {"status": of_the_pod}
+    home.k3s.reply, home.talos.reply = LOGIN, redirect("/web/")
+    home.record()
+    result = home.check("target-ingress-answers")
+    assert (result.verdict, "open_routes" in result.values) == (verdict, verdict == "block")
+
+
+@pytest.mark.parametrize("id_", ["app-works-before-the-commit", "app-works-with-gitops", "routes-keep-their-logins"])
+def test_commit_names_the_route_that_has_lost_its_login(home, monkeypatch, id_):
+    monkeypatch.setattr(at_commit, "rollout_of", lambda *_: ok())
+    home.k3s.reply = LOGIN
+    home.record()
+    result = home.check(id_)
+    assert (result.verdict, result.values["open_routes"]) == ("block", ["Ingress/speedtest/speedtest"])
+    assert f"- app/speedtest:login:http://{HOST}:{home.port}/" in result.fix
 
 
 def test_app_that_fails_before_its_move_is_not_recorded(home):
@@ -380,7 +400,7 @@ def test_closed_port_may_wait_only_as_long_as_a_relay_holds_it(home, monkeypatch
     monkeypatch.setattr(asking, "ask", lambda *_: Answer(connection=CLOSED))
     home.serve({"protocol": TCP, "path": ""})
     context = behind_a_relay(home)
-    context.plan = SimpleNamespace(connection_wait=30.0)
+    context.plan = SimpleNamespace(connection_wait=30.0, accepted=lambda *_: (), has_accept_losses=False)
     monkeypatch.setattr(asking, "ask", ask)
     comparison = Comparison(context, context.inventory, context.subject)
     assert compare(comparison, "port", comparison.at_addresses("target", comparison.places), ANY_DIFFERENCE, "target").verdict == verdict

@@ -45,6 +45,7 @@ def test_route_is_closed_once_and_opened_as_it_was(kind, spec, annotations):
     before = deepcopy(route.manifest)
     assert (route.change(opening), route.change(closing), route.change(closing)) == (0, 1, 0)
     assert is_closed(route.ref, route.manifest)
+    assert route.manifest["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/reconcile"] == "disabled"
     assert route.manifest["metadata"]["annotations"].get(CLASS) != "nginx"
     assert (route.change(opening), route.manifest) == (1, before)
 

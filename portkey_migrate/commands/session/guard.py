@@ -242,6 +242,7 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
         remedy = result.fixes[0].text.removesuffix(":") if result.fixes else ""
         advice = _without_pods(context) if severity == Severity.DOWN else ""
         text = f"{result.message}." + (advice or (f" Likely remedy: {remedy}." if remedy else ""))
+        text += "".join(f"\n{line}" for line in result.fixes[1:]) if severity == Severity.EXPOSED else ""
         yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
 
 

@@ -57,6 +57,7 @@ FINDINGS: dict[str, Row] = {
     "local-traffic": Loss("the packets for a Service with `externalTrafficPolicy: Local`, if Cilium announces it from another node", "Service"),
     "node-labels": Loss("the node that a workload asks for", "workload"),
     "routes": Loss("routes whose controller or Gateway the plan does not give to Talos", "route"),
+    "login": Loss("the login or allow list with which K3s kept clients out", "URL, or Service and port"),
     "encrypted-disk": Loss("the encryption of a node's disks", "node, if the plan does not convert it"),
     "host-firewall": Loss("the firewall of a node", "node, if the plan does not convert it; or `cilium`"),
     "encrypted-traffic": Loss("WireGuard or IPsec between the nodes", ""),

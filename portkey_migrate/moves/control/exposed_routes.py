@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import NoReturn
 
+from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.hints import Hint, arguments
@@ -16,13 +17,16 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CLOSE_ROUTES
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
+from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.moves.subjects.entry_checks import failure_of, run_checks
 from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.rule import rule_of
+from portkey_migrate.traffic.answers.at_commit import app_works_before_the_commit
 from portkey_migrate.traffic.answers.checks import target_ingress_answers
 from portkey_migrate.traffic.answers.closed_routes import OPEN_ROUTES, closing, opening
+from portkey_migrate.traffic.answers.exposure import routes_keep_their_logins
 
 
 @dataclass
@@ -49,13 +53,19 @@ class ExposedRoutes:
     app: Subject
 
     @contextmanager
-    def watching(self) -> Iterator[None]:
-        """Around an advance of the app. A route that was closed stays open only if it answers as it does on K3s."""
+    def watching(self, *, stays: bool) -> Iterator[None]:
+        """Around an advance of the app. A route that was closed stays open only if it keeps out whom K3s kept out.
+
+        `stays`: the app is asked for the state that it has, so no transition would look at its routes.
+        """
         unproved = self._open() if self.app.kind == "app" else []
         try:
             if unproved and self._can_be_compared():
-                self._compare()
+                # An app that has run on Talos for days may answer otherwise by now, and K3s may have ended.
+                self._require(app_works_before_the_commit if self._has_reached("protected") else target_ingress_answers)
                 unproved = []
+            elif stays and self._rests_with_routes():
+                self._require(routes_keep_their_logins)
             yield
         except MigrateError as error:
             self._close([*dict.fromkeys((*unproved, *_open_routes_in(error)))], error)
@@ -80,11 +90,20 @@ class ExposedRoutes:
 
     def _can_be_compared(self) -> bool:
         """The preparation of a `planned` app compares the answers itself. So does the next transition of one that has no relays."""
-        subjects = self.execution.subjects
-        return subjects.reached(self.app.id, "started" if subjects.plan.moves_at_once else "prepared")
+        return self._has_reached("started" if self.execution.subjects.plan.moves_at_once else "prepared")
 
-    def _compare(self) -> None:
-        records = run_checks(self.execution.subjects.context(self.app), self.app.id, [target_ingress_answers], self.execution.say)
+    def _has_reached(self, state: str) -> bool:
+        return self.execution.subjects.reached(self.app.id, state)
+
+    def _rests_with_routes(self) -> bool:
+        """An interrupted move or rollback goes on at once, because the app can be down."""
+        if self.app.kind != "app" or not self._can_be_compared():
+            return False
+        interrupted = self.execution.subjects.journal.open_transition(self.app.id)
+        return interrupted is None or outages.is_commit(interrupted)
+
+    def _require(self, check: CheckDefinition) -> None:
+        records = run_checks(self.execution.subjects.context(self.app), self.app.id, [check], self.execution.say)
         if (failure := failure_of(self.app.id, records)) is not None:
             raise failure
 
@@ -101,7 +120,7 @@ class ExposedRoutes:
         else:
             if not steps:  # a rollback has deleted them
                 return
-            state = f"{names} is closed on Talos. After your repair, the next `migrate advance` opens it and compares again."
+            state = f"{names} is closed on Talos. After your repair there, the next `migrate advance` opens it and compares again."
             error.hint = [Hint(f"migrate advance {arguments(self.app.id)}", "after the repair"), *filter(_is_rollback, error.hints)]
         error.safe = state if error.has_default_state else f"{error.safe} {state}"
 

@@ -103,7 +103,7 @@ class Transitions:
         subject = self.subjects.find(id_)
         if subject.state in self.subjects.full_lifecycle(subject).one_way:
             return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}, nothing to do",))
-        with ExposedRoutes(self.execution, self.fail, subject).watching(), self._command_on(id_):
+        with ExposedRoutes(self.execution, self.fail, subject).watching(stays=to == subject.state), self._command_on(id_):
             return self._advance(id_, to, limit)
 
     def _advance(self, id_: str, to: str | None, limit: str | None) -> Outcome:

@@ -274,12 +274,15 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         Check("target-admits-the-pods"),
         *volumes.check_disks(inventory),
         *replication.links(inventory),
-        *arrival.try_pods(inventory, "first", meanwhile=_start_relays_and_copies(inventory, stops=stops)),
-        *callers.after_relays(inventory),
-        *([Check("target-ingress-answers")] if inventory.is_public else []),
+        *arrival.try_pods(inventory, "first", meanwhile=[*_start_relays_and_copies(inventory, stops=stops), *_compare_routes(inventory)]),
         *volumes.copy(inventory, "source", "first"),
         *volumes.protect_copies(inventory),
     ]
+
+
+def _compare_routes(inventory: AppInventory) -> list[Item]:
+    """A route on Talos serves as soon as its relay runs. One without its login must not stay open while the app's images are pulled."""
+    return [*callers.after_relays(inventory), *([Check("target-ingress-answers")] if inventory.is_public else [])]
 
 
 def _start_relays_and_copies(inventory: AppInventory, *, stops: bool) -> list[Item]:

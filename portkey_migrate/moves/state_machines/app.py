@@ -182,7 +182,9 @@ RELEASE = (
     "objects-are-healthy",
     "permissions-suffice",
     "rollback-is-possible",
+    "routes-keep-their-logins",
 )
+RELEASE_AT_ONCE = ("objects-are-healthy", "routes-keep-their-logins")
 
 _BEGUN = STATES[1:-2]
 _REQUESTED = ("undos-are-known", "talos-can-be-changed", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer")
@@ -230,7 +232,7 @@ ALL_AT_ONCE = ONE_BY_ONE._replace(
         advance("transferred", "started", *PLAN_ALLOWS_IT, "operator-can-answer"),
         advance("started", "routed"),
         advance("routed", "protected"),
-        advance("protected", "committed", *PLAN_ALLOWS_IT, "soak-is-over", "operator-can-answer", checks=("objects-are-healthy",)),
+        advance("protected", "committed", *PLAN_ALLOWS_IT, "soak-is-over", "operator-can-answer", checks=RELEASE_AT_ONCE),
         *WAYS_BACK,
         _ADOPTION,
         *_ENDS,

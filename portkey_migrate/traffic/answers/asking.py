@@ -63,6 +63,11 @@ class Place:
         return f"{'node port' if self.is_node_port else 'port'} {self.port} of Service {self.open_port.namespace}/{self.open_port.service}"
 
     @property
+    def name(self) -> str:
+        """Its name in a line of `accept-losses`."""
+        return self.url if self.open_port is None else f"{self.open_port.namespace}/{self.open_port.service}:{self.port}"
+
+    @property
     def key(self) -> str:
         """Its name in the record. Two routes can serve one URL, for example through two ingress controllers."""
         if self.host is None:

@@ -14,13 +14,14 @@ from portkey_migrate.core.model.results import TAKEN_BACK, CheckResult, block, f
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.workloads.images import digests_of
+from portkey_migrate.traffic.answers.checks import NOT_SERVED_OR_EXPOSED
+from portkey_migrate.traffic.answers.exposure import refusal_of_exposure
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Severity
 
 _BEFORE = "app-works-before-the-commit"
 #: Values of its result: the differences from the answers of K3s, the workloads that were not ready, and the digests that ran.
 _DIFFERENCES, _NOT_READY, _DIGESTS = "differences", "not_ready", "running_digests"
 _NOTICED_BY_USERS = tuple(severity for severity in Severity if severity is not Severity.NOTICE)
-_NOT_COMMITTED = (Severity.DOWN, Severity.EXPOSED)
 _FOR_ANSWERS = 120.0  # seconds after the Pods are ready, as in a move
 _FOR_PODS = 600.0
 _NOT_UP = "test_flux.py::test_app_that_does_not_come_up_with_its_tag_gets_its_digest_back"
@@ -51,8 +52,10 @@ def _before(context: Context, value: str) -> list[str]:
 def app_works_before_the_commit(context: Context) -> CheckResult:
     """The app is neither down nor exposed on Talos. Its answers and its ready workloads are recorded, for the checks after a restart."""
     workloads = list(_workloads(context))
-    found = _differences(context, _BEFORE, _NOT_COMMITTED)
-    problems = [difference.text for difference in found if difference.severity in _NOT_COMMITTED]
+    found = _differences(context, _BEFORE, NOT_SERVED_OR_EXPOSED)
+    if refusal := refusal_of_exposure(context, found):
+        return refusal
+    problems = [difference.text for difference in found if difference.severity is Severity.DOWN]
     problems += [f"{member.kind} {member.name} has no ready Pod" for member in workloads if _is_down(context, member.ref("target"))]
     if problems:
         fix = Fix("repair the app on Talos first, or roll it back", f"migrate rollback {arguments(context.subject)}")
@@ -78,8 +81,10 @@ def _answers_as_before(context: Context, name: str) -> CheckResult:
     found = [difference for difference in _differences(context, name, _NOTICED_BY_USERS) if _key(difference) not in _before(context, _DIFFERENCES)]
     if not found:
         return ok("the app answers as before", cluster="target")
+    if refusal := refusal_of_exposure(context, found):
+        return refusal
     what = listed([difference.text for difference in found], 3)
-    if found[0].severity is Severity.EXPOSED or context.seconds_since(f"answers of {name}") > _FOR_ANSWERS:
+    if context.seconds_since(f"answers of {name}") > _FOR_ANSWERS:
         return block(what, found[0].remedy, cluster="target")
     return not_yet(what, None, "the same answers as before", cluster="target", **{RETRY_AFTER: 1.0}).normal_for(10.0)
 

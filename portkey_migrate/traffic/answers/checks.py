@@ -1,7 +1,6 @@
 """Checks of what users get. The answers of K3s are recorded before a move, and all later answers are compared with them."""
 
 from collections.abc import Collection, Iterator, Sequence
-from fnmatch import fnmatchcase
 from http import HTTPStatus
 from typing import Any
 
@@ -13,7 +12,6 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, Side, value_at
 from portkey_migrate.core.model.answers import Answer
-from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -22,7 +20,8 @@ from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import record as answers_record
 from portkey_migrate.traffic.answers.asking import Place, last_certificate, ready_pods_behind
-from portkey_migrate.traffic.answers.closed_routes import OPEN_ROUTES, is_closed
+from portkey_migrate.traffic.answers.closed_routes import is_closed
+from portkey_migrate.traffic.answers.exposure import refusal_of_exposure, routes_at
 from portkey_migrate.traffic.answers.named_networks import explain_refusal
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, describe
 from portkey_migrate.traffic.dns import look_up
@@ -32,6 +31,8 @@ from portkey_migrate.traffic.earlier_releases import probe_checks
 ANY_DIFFERENCE = (Severity.CHANGED, Severity.CERTIFICATE, Severity.DOWN, Severity.EXPOSED)
 #: A rollback has to end. The app returns with what it has written on Talos, so it may answer otherwise than before.
 NOT_SERVED = (Severity.DOWN,)
+#: After a move, an upgrade can change the answers in other ways.
+NOT_SERVED_OR_EXPOSED = (Severity.DOWN, Severity.EXPOSED)
 _SHOWN = 3
 #: Seconds between two requests. The short pause is for a downtime, in which the addresses of both clusters follow at different times.
 _SHORTEST_PAUSE, _PAUSE = 0.025, 0.5
@@ -171,7 +172,7 @@ def differences_since_the_move(context: Context, *, also_on_k3s: bool = True) ->
         on_k3s = [place for place in comparison.places if place.host is None or place.host.name not in moved]
     if comparison.inventory.adoption is not None:  # K3s relays only the routes that it still had
         on_k3s = [place for place in on_k3s if place.host is not None and place.host.source_address]
-    return compare(comparison, "guard", _after_a_move(comparison, on_k3s), NOT_SERVED, "target")
+    return compare(comparison, "guard", _after_a_move(comparison, on_k3s), NOT_SERVED_OR_EXPOSED, "target")
 
 
 def _after_a_move(comparison: Comparison, on_k3s: Sequence[Place]) -> list[Request]:
@@ -289,8 +290,8 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
 def _lasting_refusal(comparison: Comparison, name: str, found: Sequence[Difference], result: CheckResult, side: Side) -> CheckResult | None:
     """None if the differences can end by themselves."""
     # Nothing that is still loading admits a client, and the app is open for as long as the check waits.
-    if found[0].severity == Severity.EXPOSED:
-        return result.changed(verdict="block", values={**result.values, OPEN_ROUTES: _routes_behind(comparison, found)})
+    if refusal := refusal_of_exposure(comparison.context, found):
+        return refusal.changed(message=result.message, values={**refusal.values, **result.values})
     if side == "target" and not comparison.in_downtime and (closed := _closed_routes(comparison, found)):
         why = f"`migrate` has closed {listed(closed)} on Talos, because it admitted a client that K3s keeps out"
         fix = "compare its Middlewares and annotations on both clusters. After your repair, `migrate advance` of its app opens it"
@@ -300,19 +301,9 @@ def _lasting_refusal(comparison: Comparison, name: str, found: Sequence[Differen
     return None
 
 
-def _routes_at(comparison: Comparison, names: Collection[str]) -> list[ObjectKey]:
-    """All routes of the app for these host names. With only one of them closed, another one with a shorter path would serve its users."""
-    hosts = comparison.inventory.hosts
-    serving = (host for host in hosts if any(fnmatchcase(name, host.name) for name in names if name))
-    return sorted({ObjectKey(host.kind, host.namespace, host.ingress) for host in serving})
-
-
-def _routes_behind(comparison: Comparison, found: Sequence[Difference]) -> list[str]:
-    return [*map(str, _routes_at(comparison, {one.host_on_talos for one in found if one.severity == Severity.EXPOSED}))]
-
-
 def _closed_routes(comparison: Comparison, found: Sequence[Difference]) -> list[str]:
-    refs = (key.ref("target") for key in _routes_at(comparison, {one.host_on_talos for one in found if one.statuses[1] == HTTPStatus.NOT_FOUND}))
+    unserved = {one.host_on_talos for one in found if one.statuses[1] == HTTPStatus.NOT_FOUND}
+    refs = (key.ref("target") for key in routes_at(comparison.inventory, unserved))
     closed = (ref for ref in refs if is_closed(ref, comparison.context.get(ref).object or {}))
     return [f"{ref.kind.partition('.')[0]} {ref.namespace}/{ref.name}" for ref in closed]
 

@@ -7,6 +7,7 @@ import json
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from portkey_migrate.apps.volsync import NOT_RECONCILED
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Fields, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
@@ -38,7 +39,7 @@ def closing(context: Context, routes: Iterable[Ref]) -> list[CloseRoute]:
     for ref in routes:
         route = context.get(ref).object
         if route is not None and not is_closed(ref, route):
-            closed = _closed_values(ref, route)
+            closed = {**_closed_values(ref, route), **NOT_RECONCILED}  # Flux would open it again
             former = {path: value_at(route, path) for path in closed}
             steps.append(CloseRoute(ref, {**closed, _FORMER_VALUES: json.dumps(former)}))
     return steps
@@ -49,11 +50,17 @@ def opening(context: Context, routes: Iterable[Ref]) -> list[OpenRoute]:
     steps = []
     for ref in routes:
         route = context.get(ref).object
-        if route is not None and value_at(route, _FORMER_VALUES):
+        if route is not None and was_closed(route):
             former = _former_values(route)
-            still_closed = (path for path, value in _closed_values(ref, route).items() if value_at(route, path) == value)
+            closed = {**_closed_values(ref, route), **{path: value for path, value in NOT_RECONCILED.items() if path in former}}
+            still_closed = (path for path, value in closed.items() if value_at(route, path) == value)
             steps.append(OpenRoute(ref, {**{path: former.get(path) for path in still_closed}, _FORMER_VALUES: None}))
     return steps
+
+
+def was_closed(route: Mapping[str, Any]) -> bool:
+    """Whether `migrate` has closed a route and not opened it since. Its owner can have done so."""
+    return bool(value_at(route, _FORMER_VALUES))
 
 
 def is_closed(ref: Ref, route: Mapping[str, Any]) -> bool:

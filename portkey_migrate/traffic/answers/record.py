@@ -70,6 +70,10 @@ class Difference(NamedTuple):
     remedy: str | Fix
     statuses: tuple[int, int] = (0, 0)  # of HTTP, before and now; 0: there is none
     host_on_talos: str = ""  # as the route has it
+    place: str = ""  # for a line of `accept-losses`
+
+    def lost_login(self, subject: str) -> Finding:
+        return Finding(subject, "login", self.place)
 
     @property
     def text(self) -> str:
@@ -98,7 +102,7 @@ def differences(context: Context, place: Place, side: str, before: Answer | None
     found = _of_http(context, place, side, before, now, has_https=has_https) if place.path else _of_port(context, place, side, before, now)
     if found is not None:
         host = place.host.name if place.host is not None and side == "target" else ""
-        yield Difference(found[0], what, describe(before), describe(now), found[1], (before.status, now.status), host)
+        yield Difference(found[0], what, describe(before), describe(now), found[1], (before.status, now.status), host, place.name)
     if (found is None or found[0] < Severity.DOWN) and before.certificate_fits and now.certificate_until:
         yield from _of_certificate(context, place, side, what, before, now)
 
@@ -139,14 +143,26 @@ def _of_another_answer(context: Context, place: Place, side: str, before: Answer
     middlewares = f"compare the Middlewares and annotations of {_route(place)}, and the options of the ingress controller, on both clusters"
     if now.redirect == place.url != before.redirect:
         return Severity.DOWN, f"the URL redirects to itself: {middlewares}"
-    is_login_of_another_host = bool(before.redirect) and urlsplit(before.redirect).hostname != urlsplit(place.url).hostname
-    if now.is_success and (before.refuses or before.is_default_page or is_login_of_another_host):
+    if keeps_out(place, before) and (now.is_success or _is_redirect_of_the_app(place, before, now)):
         return Severity.EXPOSED, f"{CLUSTERS[side]} admits a client that was kept out: {middlewares}"
     if now.status == HTTPStatus.FORBIDDEN:
         policy = f"set `externalTrafficPolicy: Local` in the Service of the ingress controller of {CLUSTERS[side]}"
         return Severity.DOWN, f"an allow list may see a node instead of the client: {policy}. Cilium's L2 then needs its Pod on each node"
     is_of_the_route = now.redirect or now.refuses or before.redirect or before.refuses
     return Severity.CHANGED, middlewares if is_of_the_route else _look_at_pods(context, place, side)
+
+
+def keeps_out(place: Place, answer: Answer | None) -> bool:
+    """Whether a client does not get to the app. A redirect to another host is taken for its login."""
+    if answer is None:
+        return False
+    leads_elsewhere = bool(answer.redirect) and urlsplit(answer.redirect).hostname != urlsplit(place.url).hostname
+    return answer.refuses or answer.is_default_page or leads_elsewhere or answer.connection == CLOSED
+
+
+def _is_redirect_of_the_app(place: Place, before: Answer, now: Answer) -> bool:
+    """Many apps answer `/` with a redirect to their first page. On K3s, only the Pod behind the route has given that status."""
+    return urlsplit(now.redirect)[:2] == urlsplit(place.url)[:2] and now.status == before.service_status != before.status
 
 
 def _is_alike(before: Answer, now: Answer) -> bool:
@@ -456,6 +472,9 @@ class Comparison:
         """Seconds since the check of this name has first had to wait."""
         return self.context.seconds_since(f"wait of {name}:{self.subject}")
 
+    def _is_accepted(self, difference: Difference) -> bool:
+        return difference.severity is Severity.EXPOSED and accepts(self.context.plan, difference.lost_login(self.subject))
+
     def send(self, name: str, requests: Sequence[Request], waits_for: Collection[Severity]) -> list[Difference]:
         """The differences, the worst first.
 
@@ -470,7 +489,8 @@ class Comparison:
 
         def ask(these: Sequence[Request]) -> None:
             replies = self.context.in_parallel([request.send for request in these])
-            found.update(zip((request.name for request in these), replies, strict=True))
+            for request, reply in zip(these, replies, strict=True):
+                found[request.name] = [difference for difference in reply if not self._is_accepted(difference)]
 
         awaited = [*filter(is_awaited, requests)]
         later = [request for request in awaited if request.is_optional and request.name in found]

@@ -75,6 +75,13 @@ def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
     assert case.served_by(DESK) == "cellar"
     case.migrate("guard")
 
+    set_middleware_on_talos(case, None, 200)
+    assert "migrate advance app desk --to protected" in case.migrate("guard", status=9)
+    assert "routes-keep-their-logins" in case.migrate("advance app desk --to protected", status=3)
+    set_middleware_on_talos(case, "login", 404)  # it is closed
+    case.migrate("advance app desk --to protected")
+    assert status_on_talos(case) == 401
+
     database.works = False
     assert ask("GET", "http://desk.home.arpa/call").status == 401
     said = case.migrate("guard", status=9)

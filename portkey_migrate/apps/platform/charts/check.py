@@ -1,5 +1,6 @@
 """The check that follows the downloads of the charts, while K3s still runs."""
 
+from portkey_migrate.apps.gitops.argocd.in_charts import roots_in_chart
 from portkey_migrate.apps.platform.charts.comparison import losses
 from portkey_migrate.apps.platform.charts.obstacles import obstacles
 from portkey_migrate.apps.platform.charts.renderings import Rendering
@@ -38,6 +39,7 @@ def _compared(releases: list[Rendering], context: Context) -> CheckResult:
     for place, release in enumerate(releases):
         if not context.migration.reached(f"task/{release.task}", "done"):
             results += obstacles(release, releases[:place], context)
+            results += roots_in_chart(release.task, release.owned, context)
             results += losses(release, context)
     result = worst_of(results, ok(f"{len(releases)} {'releases are' if releases[1:] else 'release is'} as on K3s, except for the plan's overrides"))
     return result.changed(values={**result.values, "cluster": "source"})

@@ -4,6 +4,7 @@ from itertools import pairwise
 
 import pytest
 
+from portkey_migrate.systems.cilium import planned_values
 from tests.homes.remedies import blocks, copies, fates, fix_of
 from tests.homes.test_whole_plan import remove_task
 from tests.support.loaded_home import fresh_talos
@@ -111,12 +112,13 @@ def test_dns_entry_is_copied_if_the_plan_moves_its_address(load, address, fate):
     assert fates(home)["ConfigMap/kube-system/coredns-custom"][0] == fate
 
 
-def test_hubble_is_said_to_end_with_k3s(load):
+def test_talos_gets_hubble_if_k3s_has_it(load):
     agent = workload("DaemonSet/kube-system/cilium", image="quay.io/cilium/cilium:v1.17.4", **of_release("kube-system", "cilium"))
     ui = workload("Deployment/kube-system/hubble-ui", image="quay.io/cilium/hubble-ui:v0.13.2", **of_release("kube-system", "cilium"))
     home = load("three-machines", "pantry", agent, ui)
     home.init()
-    assert "unless you add their values to talos/cilium.yaml: Hubble." in " ".join(home.plan.doubts)
+    assert planned_values(home.plan)["hubble"] == {"relay": {"enabled": True}, "ui": {"enabled": True}}
+    assert "Hubble" not in " ".join(home.plan.doubts)
 
 
 def test_talos_keeps_its_own_component_and_gets_the_others(load):
@@ -223,3 +225,17 @@ def test_no_app_stops_for_an_all_at_once_plan_without_the_copy(load):
     remove_task(home, "copy-platform")
     assert blocks(home, "task", "begin-downtime") == {"plan-can-finish"}
     assert "task: copy-platform" in fix_of(home, "plan-can-finish", "task", "begin-downtime")
+
+
+def test_talos_gets_the_features_of_cilium(load):
+    agent = workload("DaemonSet/kube-system/cilium", image="quay.io/cilium/cilium:v1.17.4", **of_release("kube-system", "cilium"))
+    features = dict.fromkeys(("enable-bgp-control-plane", "enable-ingress-controller", "enable-bandwidth-manager", "enable-ipv6"), "true")
+    settings = manifest("ConfigMap/kube-system/cilium-config", data={**features, "ipam": "kubernetes", "ingress-default-lb-mode": "shared"})
+    home = load("three-machines", "pantry", agent, settings)
+    home.init()
+    values = planned_values(home.plan)
+    assert (values["bgpControlPlane"], values["bandwidthManager"]) == ({"enabled": True}, {"enabled": True})
+    helm, agent, _pool = home.plan.tasks["install-cilium"].commands.run
+    assert ("--wait" in helm, "daemonset/cilium" in agent) == (False, True)
+    assert values["ingressController"] == {"enabled": True, "loadbalancerMode": "shared"}
+    assert "unless you add their values to talos/cilium.yaml: IPv6." in " ".join(home.plan.doubts)

@@ -18,6 +18,7 @@ from portkey_migrate.planning.order.search import Wave
 from portkey_migrate.planning.platform import gitops, installs, talos_pools
 from portkey_migrate.planning.platform.addresses import kept, serves_at_nodes
 from portkey_migrate.planning.platform.charts import KUBECTL
+from portkey_migrate.planning.platform.cilium import has_parts_that_start_later
 from portkey_migrate.planning.platform.ingress_addresses import ingress_addresses, talos_has_a_pool
 from portkey_migrate.planning.platform.installs import Item
 from portkey_migrate.planning.platform.platform_services import ending_with_k3s
@@ -164,17 +165,19 @@ def _network(home: Home, first: str) -> Iterator[Row]:
     cilium = [
         "helm", "upgrade", "--install", "cilium", "cilium", "--repo", PRODUCTS["cilium"].repository,
         "--version", PRODUCTS["cilium"].versions.proposed,
-        "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
+        "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}",
     ]  # fmt: skip
+    agent = [*KUBECTL, "--namespace=kube-system", "rollout", "status", "daemonset/cilium", "--timeout=10m"]
+    install = [cilium, agent] if has_parts_that_start_later(home) else [[*cilium, "--wait"]]
     why = "nodes become ready only after a CNI is installed"
     if serves_at_nodes(home):
         done = [*KUBECTL, "--namespace=kube-system", "get", "daemonset/cilium"]
-        yield Item({"task": "install-cilium", "run": cilium, "done": done, "timeout": "15m"}, why)
+        yield Item({"task": "install-cilium", "run": install if len(install) > 1 else install[0], "done": done, "timeout": "15m"}, why)
         return
     pool = [*KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/load-balancer.yaml"]
     yield Item({"task": "addresses-are-free", "ask": installs.ADDRESSES.format(file="talos/load-balancer.yaml")})
     done = [*KUBECTL, "get", "ciliumloadbalancerippool/talos", "ciliuml2announcementpolicy/all"]
-    yield Item({"task": "install-cilium", "run": [cilium, pool], "done": done, "timeout": "15m"}, why)
+    yield Item({"task": "install-cilium", "run": [*install, pool], "done": done, "timeout": "15m"}, why)
 
 
 def _joined(machines: Sequence[str]) -> list[Row]:

@@ -51,6 +51,21 @@ _FEATURES = {
     "enable-local-redirect-policy": "local redirect policies",
     "enable-ipv6": "IPv6",
 }
+#: Those that a new Talos gets, each with the value that has its `enabled`. BGP peers with nobody until Talos has its objects.
+_CARRIED = {
+    "enable-bgp-control-plane": "bgpControlPlane",
+    "enable-ingress-controller": "ingressController",
+    "enable-bandwidth-manager": "bandwidthManager",
+    "enable-local-redirect-policy": "localRedirectPolicies",
+}
+#: The keys that decide how the ingress controller treats its clients.
+_INGRESS_VALUES = {
+    "enforce-ingress-https": "enforceHttps",
+    "enable-ingress-proxy-protocol": "enableProxyProtocol",
+    "ingress-default-lb-mode": "loadbalancerMode",
+    "ingress-default-secret-namespace": "defaultSecretNamespace",
+    "ingress-default-secret-name": "defaultSecretName",
+}
 _FOR_FORWARDERS = "bpf-lb-sock-hostns-only"
 _FORWARDS = re.compile(f"{VPN}|istio/|linkerd/|kubevirt/")
 
@@ -68,6 +83,7 @@ def values_of_the_home(home: Home) -> str:
     if gateways(home):
         lines += ["gatewayAPI: # as on K3s", "  enabled: true", '  gatewayClass: { create: "false" } # a task copies the GatewayClasses from K3s']
         lines += [f"  {entry(name, _typed(settings[key]))}" for key, name in _GATEWAY_VALUES.items() if settings.get(key)]
+    lines += _features(home)
     if protocol := encryption_of(home.source.all("Node"), settings):
         lines.append(f"{value_that_encrypts(settings)} # K3s uses {protocol} between its nodes")
     if _forwarders(home) or settings.get(_FOR_FORWARDERS) == "true":
@@ -76,6 +92,32 @@ def values_of_the_home(home: Home) -> str:
     if closed := [str(number) for number in sorted({port.number for port in ports}) if number in USUAL_NODE_PORTS]:
         lines.append(f"{value_that_opens(ports, home.assignment)} # otherwise Cilium keeps port {listed(closed)} closed on the nodes")
     return VALUES.read_text(encoding="utf-8") + "".join(f"{line}\n" for line in lines)
+
+
+def _features(home: Home) -> Iterator[str]:
+    settings = cilium_settings(home.source)
+    for value in (value for key, value in _CARRIED.items() if settings.get(key) == "true"):
+        yield from (f"{value}: # as on K3s", "  enabled: true")
+        if value == "ingressController":
+            yield from (f"  {entry(name, _typed(settings[key]))}" for key, name in _INGRESS_VALUES.items() if settings.get(key))
+            its_class = home.assignment.objects.get(ObjectKey("IngressClass", "", "cilium"), {"metadata": {}})
+            if ObjectMeta(its_class).annotations.get("ingressclass.kubernetes.io/is-default-class") == "true":
+                yield "  default: true"
+    if parts := _parts_of_hubble(home):
+        yield f"hubble: {{ relay: {{ enabled: true }}{', ui: { enabled: true }' if 'hubble-ui' in parts else ''} }} # as on K3s"
+
+
+def has_parts_that_start_later(home: Home) -> bool:
+    """Whether Helm's `--wait` can fail on the first node: the ingress needs an IP address from a pool, and Hubble a node without a taint."""
+    return cilium_settings(home.source).get("enable-ingress-controller") == "true" or bool(_parts_of_hubble(home))
+
+
+def _parts_of_hubble(home: Home) -> set[str]:
+    """The Deployments of Cilium's chart that K3s has and Talos lacks."""
+    return {key.name for key in home.assignment.platform if key.kind == "Deployment" and key not in home.on_talos.cluster} & {
+        "hubble-relay",
+        "hubble-ui",
+    }
 
 
 def _forwarders(home: Home) -> list[str]:
@@ -97,8 +139,9 @@ def doubts(home: Home) -> Iterator[str]:
     if home.target is not None and on_talos.get(SERVES_GATEWAYS) != "true" and (served := [key.name for key in _served_gateways(home)]):
         yield f"Cilium serves the Gateways {listed(served)} on K3s. Their apps cannot move until Talos runs Cilium with `gatewayAPI.enabled: true`."
     on_k3s = cilium_settings(home.source)
-    lost = [feature for setting, feature in _FEATURES.items() if on_k3s.get(setting) == "true" and on_talos.get(setting) != "true"]
-    lost += ["Hubble"] if any(key.name.startswith("hubble-") for key in home.assignment.platform if key not in home.on_talos.cluster) else []
+    kept = {*(_CARRIED if home.converts_machines else ()), *(setting for setting, value in on_talos.items() if value == "true")}
+    lost = [feature for setting, feature in _FEATURES.items() if on_k3s.get(setting) == "true" and setting not in kept]
+    lost += ["Hubble"] if _parts_of_hubble(home) and not home.converts_machines else []
     if lost:
         place = "talos/cilium.yaml" if home.converts_machines else "Cilium on Talos"
         yield f"These Cilium features are lost when K3s is decommissioned, unless you add their values to {place}: {', '.join(lost)}."

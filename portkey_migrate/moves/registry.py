@@ -95,8 +95,8 @@ from portkey_migrate.moves.trial import steps as trial_steps
 from portkey_migrate.moves.trial import volumes as trial_volumes
 from portkey_migrate.traffic import dns, external_dns, home_dns, name_servers, network_needs, own_connection, policies_on_talos, routes, tunnels
 from portkey_migrate.traffic.acme import task as traefik_certificates
+from portkey_migrate.traffic.addresses import arrived, ingress_address, kept, networks, sharing
 from portkey_migrate.traffic.addresses import checks as addresses_checks
-from portkey_migrate.traffic.addresses import ingress_address, kept, networks, sharing
 from portkey_migrate.traffic.addresses import steps as addresses_steps
 from portkey_migrate.traffic.answers import at_commit, closed_routes, exposure, named_networks
 from portkey_migrate.traffic.answers import checks as answers_checks
@@ -125,7 +125,7 @@ MODULES = (
     at_commit,
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
-    selections, waiting, ingress_switch, open_connections, named_networks, policies_on_talos, closed_routes, exposure,
+    selections, waiting, ingress_switch, open_connections, named_networks, policies_on_talos, closed_routes, exposure, arrived,
     udp_steps, sharing, name_servers, own_connection, kept, home_dns, tunnels, networks, traefik_certificates,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,

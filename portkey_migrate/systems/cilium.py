@@ -22,6 +22,8 @@ VLAN_BYPASS = "vlan-bpf-bypass"
 DEVICES = "devices"
 ENCRYPTIONS = {"enable-wireguard": "WireGuard", "enable-ipsec": "IPsec"}
 HOST_FIREWALL = "enable-host-firewall"
+POLICY_ENFORCEMENT = "enable-policy"
+EGRESS_GATEWAYS = ("enable-egress-gateway", "enable-ipv4-egress-gateway")
 _NODE_PORT_RANGE = "node-port-range"
 _NODE_IPAM = "enable-node-ipam"
 _DEFAULT_IPAM = "default-lb-service-ipam"
@@ -30,6 +32,8 @@ _VALUE_OF_KEY = {
     VLAN_BYPASS: "bpf.vlanBypass",
     DEVICES: "devices",
     HOST_FIREWALL: "hostFirewall.enabled",
+    POLICY_ENFORCEMENT: "policyEnforcementMode",
+    EGRESS_GATEWAYS[0]: "egressGateway.enabled",
     _NODE_PORT_RANGE: "nodePort.range",
     _NODE_IPAM: "nodeIPAM.enabled",
     _DEFAULT_IPAM: "defaultLBServiceIPAM",

@@ -30,7 +30,7 @@ from portkey_migrate.inspection.platform.product import chosen_name
 from portkey_migrate.traffic.addresses.ingress_services import moving_services, released_addresses
 from portkey_migrate.traffic.addresses.kept import ending_addresses
 from portkey_migrate.traffic.addresses.pools import external_ips
-from portkey_migrate.traffic.name_servers import NO_ADDRESS, ending_name_servers, resolved_before
+from portkey_migrate.traffic.name_servers import ending_name_servers, names_without_address
 from portkey_migrate.traffic.relays.entrance import SIDES
 
 # ---- look-ups ----
@@ -146,8 +146,11 @@ def names_lead_to_the_app(context: Context) -> CheckResult:
     names = look_up(context, [inventory_of(context)], as_recorded=context.rolling_back)
     wrong = [name for name in names if name.has_record_for(other) and not name.moved_by]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": side}
-    if lost := [name.name for name in names if not name.sides and name.name in resolved_before(context)]:
-        return warn(f"{listed(lost, _SHOWN)} had an IP address before the move, and has none now", NO_ADDRESS, **values)
+    lost = next(names_without_address(context), None) if not all(name.sides for name in names) else None
+    if lost is not None and not lost.passes:
+        # A rollback has to end, and in an all-at-once migration other apps can still be down. Their commit is refused instead.
+        can_stop = inventory_of(context).moves_alone and not context.rolling_back
+        return lost.changed(values={**lost.values, **values}) if can_stop else warn(lost.message, lost.remedies, **values)
     if not wrong:
         return ok(_summary(names, side), **values) if names else skip("the app has no host name")
     if not inventory_of(context).moves_alone:

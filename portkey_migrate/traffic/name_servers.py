@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps
-from portkey_migrate.core.findings import accepts, report
+from portkey_migrate.core.findings import accepts, judged, report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model import AppInventory, OpenPort
@@ -126,6 +126,13 @@ def resolved_before(context: Context) -> Sequence[str]:
 # ---- after it ----
 
 
+def names_without_address(context: Context) -> Iterator[CheckResult]:
+    """The refusal for the host names of the app that no longer resolve. It is a known loss, so it also stops a check that only warns."""
+    if lost := [name for name in resolved_before(context) if not context.resolve(name)]:
+        refusal = block(f"{listed(lost, _MOST_NAMES)} had an IP address before the move, and has none now", NO_ADDRESS, **{LOSS: "dns-name"})
+        yield judged(context.plan, [Finding(context.subject, "dns-name", name) for name in lost], refusal)
+
+
 def _problem(context: Context, address: str, names: Sequence[str], timeout: float = _TIMEOUT) -> str:
     """What a server does otherwise than before, or ""."""
     replies = _query(context, address, names or [_PUBLIC_NAME], timeout)
@@ -183,7 +190,8 @@ def dns_server_answers(context: Context) -> CheckResult:
 def dns_since_the_move(context: Context) -> CheckResult:
     """For `migrate guard`."""
     problems = _problems(context, _places(context), _TIMEOUT)
-    if lost := [name for name in resolved_before(context) if not context.resolve(name)]:
+    wanted = (name for name in resolved_before(context) if not accepts(context.plan, Finding(context.subject, "dns-name", name)))
+    if lost := [name for name in wanted if not context.resolve(name)]:
         problems.append(f"{listed(lost)} had an IP address before the move, and has none on this computer")
     return not_yet("; ".join(problems), waits_for="DNS").normal_for(15) if problems else ok()
 

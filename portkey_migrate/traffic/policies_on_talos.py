@@ -18,6 +18,7 @@ from portkey_migrate.inspection.network.network_policies import EGRESS, INGRESS,
 from portkey_migrate.inspection.network.plugins import CILIUM, UNSEEN_BY_CILIUM, delays_labels
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.platform.planned_copy import has_copy_task, read_fates
+from portkey_migrate.traffic.cilium_policies import lost_restrictions
 from portkey_migrate.traffic.ip_blocks import Cut, admit, describe, read_cuts, read_cuts_by_the_platform
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
@@ -35,6 +36,11 @@ _KINDS_OF_CILIUM = ("CiliumNetworkPolicy.cilium.io", "CiliumClusterwideNetworkPo
 )
 def target_enforces_policies(context: Context) -> CheckResult:
     """Talos enforces the NetworkPolicies of the app and of new stand-ins, and no `ipBlock` cuts the app off there."""
+    result = _policies_of_the_app(context)
+    return worst_of([result, *lost], result) if (lost := [*lost_restrictions(context)]) else result
+
+
+def _policies_of_the_app(context: Context) -> CheckResult:
     refs = (Ref("source", *place) for place in policies_of(inventory_of(context)) if place[0] == "NetworkPolicy")
     own = [policy for ref in refs if (policy := find(ref, context))]
     of_stand_ins = dict(_policies_of_new_stand_ins(context))

@@ -7,6 +7,8 @@ import pytest
 
 from portkey_migrate.core.model import Cluster, Node, NodeInventory, Task
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.traffic import name_servers
 from tests.support.speedtest import HOST, make_object, node
 from tests.traffic.home_on_loopback import ADDRESSES, Home
 
@@ -38,6 +40,16 @@ def test_record_to_change_is_named_after_a_move_and_after_a_rollback(home, rolli
     assert (result.verdict, result.message.endswith(f"change these DNS records: {HOST} from {there} to {here}")) == ("warn", True)
     home.dns[HOST] = (here,)
     assert check(home, "names-lead-to-the-app", rolling_back=rolling_back).verdict == "ok"
+
+
+@pytest.mark.parametrize(
+    ("id_", "rolling_back"), [("names-lead-to-the-app", False), ("names-lead-to-the-app", True), ("app-has-its-addresses", False)]
+)
+def test_name_that_has_lost_its_address_stops_a_move_and_no_rollback(home, monkeypatch, id_, rolling_back):
+    monkeypatch.setattr(name_servers, "resolved_before", lambda _: [HOST])
+    result = check_by_id(id_).weigh(home.check(id_, has_begun=True, rolling_back=rolling_back))
+    assert f"{HOST} had an IP address before the move" in result.message
+    assert (result.passes, f"- app/speedtest:dns-name:{HOST}" in result.fix) == (rolling_back, not rolling_back)
 
 
 @pytest.mark.parametrize(("address", "verdict"), [(TALOS, "block"), (K3S, "ok"), (TUNNEL, "ok")])

@@ -1,6 +1,7 @@
 """Node ports keep their number, addresses from a pool move with their app, and what cannot follow it is said before the move."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -251,12 +252,49 @@ def test_cluster_ip_that_is_set_after_the_preparation_is_found_before_the_downti
     assert "app-needs-no-cluster-ip" in set(CUTOVER) & set(STOP_AT_ONCE)
 
 
-@pytest.mark.parametrize(("is_announced", "deployed_by", "verdict"), [(False, FLUX, "ok"), (True, (), "warn"), (True, FLUX, "block")])
+@pytest.mark.parametrize(("is_announced", "deployed_by", "verdict"), [(False, FLUX, "ok"), (True, (), "block"), (True, FLUX, "block")])
 def test_cilium_must_not_announce_the_external_address_of_a_service(is_announced, deployed_by, verdict):
     policy = manifest("CiliumL2AnnouncementPolicy.cilium.io//all", {"externalIPs": is_announced, "loadBalancerIPs": True})
     clusters = clusters_with(service("wiki", "wiki", externalIPs=["192.0.2.10"]), target=[policy])
     result = check_by_id("addresses-can-move").run(clusters.context(replace(clusters.inventory(), deployed_by=deployed_by)))
     assert (result.verdict, "192.0.2.10 (Service wiki/wiki)" in result.message) == (verdict, is_announced)
+
+
+@pytest.mark.parametrize(
+    ("original", "copy", "problem"),
+    [
+        (own(), own(), ""),
+        (own(), own("192.0.2.130"), "had 192.0.2.53 on K3s, and has 192.0.2.130 on Talos"),
+        (own("192.0.2.10"), own("192.0.2.130"), ""),
+        (own("192.0.2.10"), own(""), "had 192.0.2.10 on K3s, and has no IP address on Talos"),
+        (own(), own("", type="ClusterIP"), ""),
+        (own("", type="NodePort"), own("", type="NodePort"), ""),
+        (own("", type="NodePort"), own("", ports=[{**PORTS[1], "nodePort": 31000}]), "has node port 30080 on K3s, and 31000 on Talos"),
+    ],
+)
+def test_commit_is_refused_while_a_service_lacks_its_address(original, copy, problem):
+    inventory = clusters_with(original).inventory()
+    context = clusters_with(original, target=[*TALOS_POOL, copy]).context(inventory)
+    result = check_by_id("app-has-its-addresses").run(context)
+    assert (result.passes, problem in result.message, "- app/wiki:addresses:wiki/wiki" in result.fix) == (not problem, True, bool(problem))
+
+
+@pytest.mark.parametrize(
+    ("on_k3s", "on_talos", "lost"),
+    [
+        ({"enable-policy": "always"}, {"enable-policy": "default"}, "default-deny"),
+        ({"enable-policy": "always"}, {"enable-policy": "always"}, ""),
+        ({"enable-ipv4-egress-gateway": "true"}, {}, "egress-gateway"),
+        ({"enable-ipv4-egress-gateway": "true"}, {"enable-egress-gateway": "true"}, ""),
+    ],
+)
+def test_restriction_of_cilium_that_talos_lacks_is_a_known_loss(on_k3s, on_talos, lost):
+    agent = workload("DaemonSet/kube-system/cilium", image="quay.io/cilium/cilium")
+    source, target = (manifest("ConfigMap/kube-system/cilium-config", data={"kube-proxy-replacement": "true", **data}) for data in (on_k3s, on_talos))
+    clusters = clusters_with(source, manifest("CiliumEgressGatewayPolicy.cilium.io//vpn"), target=[agent, target])
+    clusters.plan = replace(clusters.plan, phases=(SimpleNamespace(id="phase/last"),))
+    result = clusters.check("target-enforces-policies")
+    assert (result.passes, result.fix.rpartition("cilium-feature:")[2]) == (not lost, lost)
 
 
 def test_policies_need_a_program_that_enforces_them():

@@ -4,6 +4,7 @@ import json
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.objects.namespace import MakeNamespace
@@ -19,6 +20,7 @@ from portkey_migrate.machines.k3s.served_hosts import served_paths
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once
 from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.traffic.cilium_policies import FROM_THE_ENTRANCE
 from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
 from portkey_migrate.traffic.refresh.discovery import changed_policies, of_begun_app
 from portkey_migrate.traffic.relays.beside_apps import ExcludeRelays, RestoreBudget
@@ -176,6 +178,32 @@ def test_policy_of_a_network_plugin_has_to_admit_the_entrance(home, admitted, ve
     home.inventory = replace(home.inventory, owned=owned, relays=stand_in(home).relays)
     result = check_by_id("callers-still-reach-the-app").run(context_of(home, "shop", replace(SHOP, called=False)))
     assert (result.verdict, "CiliumNetworkPolicy guard may refuse the entrance" in result.message) == (verdict, verdict == "warn")
+
+
+FROM_BLOG = {"fromEndpoints": [{"matchLabels": {"k8s:io.kubernetes.pod.namespace": "blog"}}]}
+
+
+@pytest.mark.parametrize(
+    ("spec", "is_refused"),
+    [
+        ({"ingress": [FROM_BLOG]}, True),
+        ({"ingress": [{}]}, True),
+        ({"ingress": [FROM_BLOG, *yaml.safe_load(FROM_THE_ENTRANCE)]}, False),
+        ({"ingress": [FROM_BLOG, {"fromEntities": ["cluster"]}]}, False),
+        ({"ingress": [{"toPorts": [{"ports": [{"port": "80"}]}]}]}, False),
+        ({"ingress": [FROM_BLOG], "enableDefaultDeny": {"ingress": False}}, False),
+        ({"ingress": [FROM_BLOG], "endpointSelector": {"matchLabels": {"app": "other"}}}, False),
+        ({"egress": [{}]}, False),
+    ],
+)
+def test_policy_of_cilium_that_would_cut_off_the_users_is_refused(home, spec, is_refused):
+    guard = make_object("CiliumNetworkPolicy", "guard", "shop", spec={"endpointSelector": SELECTOR, **spec})
+    home.source.put({**guard, "apiVersion": "cilium.io/v2"})
+    owned = tuple(f"{key.kind}/{key.namespace}/{key.name}" for key in read_assignment(context_of(home)).apps["shop"].owned)
+    route = replace(home.inventory.hosts[0], namespace="shop", service="shop")
+    home.inventory = replace(home.inventory, owned=owned, relays=stand_in(home).relays, hosts=(route,))
+    result = check_by_id("callers-still-reach-the-app").run(context_of(home, "shop", replace(SHOP, called=False)))
+    assert (result.passes, "- app/shop:policy-peers:shop/guard" in result.fix) == (not is_refused, is_refused)
 
 
 def test_app_that_an_earlier_release_has_prepared_is_named(home):

@@ -178,13 +178,14 @@ PROTECTION = (
 )
 #: After the soak.
 RELEASE = (
+    "app-has-its-addresses",
     "dns-has-one-owner",
     "objects-are-healthy",
     "permissions-suffice",
     "rollback-is-possible",
     "routes-keep-their-logins",
 )
-RELEASE_AT_ONCE = ("objects-are-healthy", "routes-keep-their-logins")
+RELEASE_AT_ONCE = ("app-has-its-addresses", "objects-are-healthy", "routes-keep-their-logins")
 
 _BEGUN = STATES[1:-2]
 _REQUESTED = ("undos-are-known", "talos-can-be-changed", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer")

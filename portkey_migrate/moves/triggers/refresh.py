@@ -13,7 +13,7 @@ from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.subjects.unfinished import unfinished
 from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
 from portkey_migrate.moves.triggers.rule import rule_of
-from portkey_migrate.traffic.refresh.discovery import Outdated, of_begun_app, of_entrances, of_stand_in
+from portkey_migrate.traffic.refresh.discovery import Outdated, of_begun_app, of_entrances, of_stand_in, unready_on_talos
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
@@ -34,7 +34,9 @@ def find_outdated(subjects: Subjects) -> list[Outdated]:
         found += of_begun_app(inventory, "target" if app.serves == "target" else "source", Record(subjects.journal, app.id).states, context)
     stand_ins = read_stand_ins(context) if any(inventory.adoption is None for _, inventory in apps) else ()
     found += (part for stand_in in stand_ins if not stand_in.problem for part in of_stand_in(stand_in, context))
-    return [*found, *of_entrances(context)]
+    found += of_entrances(context)
+    prepared = (inventory for app, inventory in apps if app.state == "prepared" and subjects.journal.open_transition(app.id) is None)
+    return found or [part for inventory in prepared for part in unready_on_talos(inventory, context)]  # an outdated relay can be unready too
 
 
 @dataclass

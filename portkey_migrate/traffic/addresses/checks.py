@@ -65,7 +65,7 @@ def node_ports_are_free(context: Context) -> CheckResult:
     in_use = node_ports_in_use(context) if ports else {}
     taken = [port for port in ports if in_use.get(port.node_port, _name(port)) != _name(port)]
     values = {"value": len(taken), "threshold": 0, "cluster": "target"}
-    if not taken and inventory.installed and (other := next(_other_node_ports(ports, context), None)):
+    if not taken and inventory.installed and (other := next((found for port in ports for found in other_node_port(port, context)), None)):
         return other
     if not taken:
         return ok("the node ports of the app are free on Talos" if ports else "the app has no node port", **values)
@@ -74,15 +74,16 @@ def node_ports_are_free(context: Context) -> CheckResult:
     return warn(what, fix, **values) if all(port.addresses for port in taken) else block(what, fix, **values)
 
 
-def _other_node_ports(ports: Iterable[OpenPort], context: Context) -> Iterator[CheckResult]:
+def other_node_port(port: OpenPort, context: Context) -> Iterator[CheckResult]:
     """A chart that names no node port gets a random one in each cluster."""
-    for port in ports:
-        service = port.service_ref("target")
-        for index, on_talos in enumerate(value_at(context.get(service).object, "spec.ports") or ()):
-            if place_of(on_talos) == (port.protocol, port.port) and on_talos.get("nodePort") not in (None, port.node_port):
-                what = f"Service {_name(port)} has node port {port.node_port} on K3s, and {on_talos['nodePort']} on Talos"
-                command = patch_command(context, service, op="replace", path=f"/spec/ports/{index}/nodePort", value=port.node_port)
-                yield block(what, [Fix("give it the number that its clients know:"), *command], value=1, threshold=0, cluster="target")
+    service = port.service_ref("target")
+    for index, on_talos in enumerate(value_at(context.get(service).object, "spec.ports") or () if port.node_port else ()):
+        if place_of(on_talos) == (port.protocol, port.port) and on_talos.get("nodePort") not in (None, port.node_port):
+            what = f"Service {_name(port)} has node port {port.node_port} on K3s, and {on_talos['nodePort']} on Talos"
+            command = patch_command(context, service, op="replace", path=f"/spec/ports/{index}/nodePort", value=port.node_port)
+            holder = node_ports_in_use(context).get(port.node_port)
+            first = [f"give {holder} another `nodePort`"] if holder else []
+            yield block(what, [*first, Fix("give it the number that its clients know:"), *command], value=1, threshold=0, cluster="target")
 
 
 @check(real_case=_REAL_CASE, sources=ONE_ADDRESS)
@@ -126,13 +127,15 @@ def _with_external_addresses(context: Context, result: CheckResult) -> CheckResu
     inventory = inventory_of(context)
     addresses = _external_ips(context)
     policies = readable(context, "target", _L2_POLICY) if addresses else ()
-    if policies is not None and not any(value_at(policy, "spec.externalIPs") for policy in policies):
+    if policies is None:
+        return unknown(f"`migrate` may not list {_L2_POLICY} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
+    if not any(value_at(policy, "spec.externalIPs") for policy in policies):
         return result
     what = f"Cilium on Talos may announce the external IP {listed(addresses)}, and so take it from the machine that has it"
     fix = "remove `externalIPs` from the manifest of the Service, or `externalIPs: true` from the CiliumL2AnnouncementPolicy of Talos"
-    if policies is not None and (inventory.deployed_by or (inventory.applications and context.uses("target", ARGOCD))):
+    if inventory.deployed_by or (inventory.applications and context.uses("target", ARGOCD)):
         return block(what, fix, value=len(addresses), threshold=0, cluster="both")
-    return warn(f"{result.message}; {what}", (*result.fixes, fix), **result.values)
+    return worst_of([report(context, "external-ips", [], f"after your next apply, {what}", fix, cluster="both"), result], result)
 
 
 def judge_move(context: Context, ports: Sequence[OpenPort], own_obstacles: Iterable[Obstacle]) -> CheckResult:

@@ -295,7 +295,7 @@ def to_source(inventory: AppInventory) -> list[Item]:
 def without_source(inventory: AppInventory) -> list[Item]:
     """If everything moves at once, K3s has ended before the Services exist on Talos."""
     takes = (TakeServiceAddress(*service, k3s_has_ended=True) for service in _moving(inventory))
-    external = dict.fromkeys(KeepExternalIps(port.namespace, port.service) for port in _arriving(inventory) if port.external_ips)
+    external = dict.fromkeys(KeepExternalIps(port.namespace, port.service) for port in arriving_ports(inventory) if port.external_ips)
     return [*external, *_allow(inventory), *takes, *share_addresses(inventory)]
 
 
@@ -304,14 +304,14 @@ def after_start_without_source(inventory: AppInventory) -> list[Item]:
     return _keep_node_ports(inventory, parks=False)
 
 
-def _arriving(inventory: AppInventory) -> list[OpenPort]:
+def arriving_ports(inventory: AppInventory) -> list[OpenPort]:
     """An operator would undo a change of a Service that it has created, and an installed app has its own Services on Talos."""
     arriving = () if inventory.installed else (*inventory.owned, *inventory.shared)
     return [port for port in inventory.open_ports if f"Service/{port.namespace}/{port.service}" in arriving]
 
 
 def _keep_node_ports(inventory: AppInventory, *, parks: bool) -> list[Item]:
-    ports = [port for port in _arriving(inventory) if port.node_port or port.moves]
+    ports = [port for port in arriving_ports(inventory) if port.node_port or port.moves]
     return list(dict.fromkeys(KeepNodePorts(port.namespace, port.service, parks and port.moves) for port in ports))
 
 

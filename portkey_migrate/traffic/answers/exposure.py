@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.findings import judged
+from portkey_migrate.core.findings import accepts, judged
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
@@ -24,7 +24,7 @@ from portkey_migrate.traffic.answers.record import Comparison, Difference, Sever
 )
 def routes_keep_their_logins(context: Context) -> CheckResult:
     """Talos still keeps out a client without a login wherever K3s did."""
-    comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
+    comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True, with_accepted=True)
     places = [place for place in (*comparison.places, *comparison.plain_http) if keeps_out(place, comparison.before(place))]
     found = comparison.send("routes-keep-their-logins", comparison.at_addresses("target", places), ())
     return refusal_of_exposure(context, found) or ok("Talos was not seen to admit a client that K3s kept out", cluster="target")
@@ -35,7 +35,8 @@ def refusal_of_exposure(context: Context, found: Sequence[Difference]) -> CheckR
     exposed = [difference for difference in found if difference.severity is Severity.EXPOSED]
     if not exposed:
         return None
-    routes = [*map(str, routes_at(inventory_of(context), {difference.host_on_talos for difference in exposed}))]
+    hosts = {difference.host_on_talos for difference in exposed if not accepts(context.plan, difference.lost_login(context.subject))}
+    routes = [*map(str, routes_at(inventory_of(context), hosts))]
     fixes = [*dict.fromkeys(difference.remedy for difference in exposed[:3]), *(_how_to_close(context) if routes else ())]
     values = {"value": exposed[0].now, "threshold": exposed[0].before, "severity": Severity.EXPOSED.name, OPEN_ROUTES: routes}
     refusal = block(listed([difference.text for difference in exposed], 3), fixes, cluster="target", **values)

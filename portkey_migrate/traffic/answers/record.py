@@ -353,6 +353,7 @@ class Comparison:
     in_downtime: bool = False
     addresses_as_now: bool = False
     timeout: float = asking.TIMEOUT
+    with_accepted: bool = False  # an exposure that the plan accepts is a difference too
 
     @cached_property
     def record(self) -> Record | None:
@@ -490,7 +491,7 @@ class Comparison:
         def ask(these: Sequence[Request]) -> None:
             replies = self.context.in_parallel([request.send for request in these])
             for request, reply in zip(these, replies, strict=True):
-                found[request.name] = [difference for difference in reply if not self._is_accepted(difference)]
+                found[request.name] = [difference for difference in reply if self.with_accepted or not self._is_accepted(difference)]
 
         awaited = [*filter(is_awaited, requests)]
         later = [request for request in awaited if request.is_optional and request.name in found]

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from portkey_migrate.core.cluster.context import Context, is_finished
+from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY_FIELD, RELAY_LABEL, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.core.cluster.workloads import REPLICAS, pod_spec
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Fields, Observation, Ref, Side, contains, flatten, matches, unflatten, value_at
@@ -13,6 +13,7 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.network_policies import applies_to, digest_of_rules, rules_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.recipe import TIME_TO_LIVE
 from portkey_migrate.traffic.refresh.steps import COST, Renew, StartNewPods, Update
 from portkey_migrate.traffic.relays.checks import selected_members
@@ -67,6 +68,14 @@ def of_begun_app(inventory: AppInventory, serves: Side, states: States, context:
         yield from of_pods(MakeRelaySecret(side, near), MakeRelay(side, near), context)
     yield from _of_udp(inventory, serves, context) if inventory.adoption is None else ()
     yield from dict.fromkeys(found for relay in inventory.relays for found in _left_to_the_owner(relay, serves, inventory, context))
+
+
+def unready_on_talos(inventory: AppInventory, context: Context) -> Iterator[Outdated]:
+    """For an app that K3s serves. A rollback ends without waiting for its relays."""
+    for ref in (MakeRelay("target", relay).ref(context) for relay in inventory.relays):
+        if not any(map(is_ready, own_pods(context, ref))):
+            look = KUBECTL.line(context, "target", ref.namespace, "get", "pods")
+            yield Outdated(f"{ref} has no ready Pod, so users and callers on Talos do not reach its app. Look at `{look}`")
 
 
 def _of_udp(inventory: AppInventory, serves: Side, context: Context) -> Iterator[Outdated]:

@@ -16,7 +16,7 @@ from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key
 from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Retry, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -214,7 +214,8 @@ class ActivateRelay(_Switch):
         problem = "active, but no Pod of the relay is ready"
         if context.rolling_back:
             fix = Fix(to_copy=KUBECTL.line(context, self.side, self.relay.namespace, "get", "pods"))
-            return warn(f"{problem}: users and callers on Talos do not reach the app", fix)
+            action = "Users and callers on Talos do not reach the app until a Pod of its relay runs there."
+            return warn(f"{problem}: users and callers on Talos do not reach the app", fix, **{NEEDS_ACTION: action})
         return not_yet(problem, watch, "Pods to be ready")
 
 

@@ -1,26 +1,30 @@
 """Whether Pods on Talos can call the apps that are still on K3s."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from itertools import takewhile
+from itertools import chain, takewhile
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
 from portkey_migrate.core.findings import report
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, Ref
-from portkey_migrate.core.model.relays import AppStandIn
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.relays import AppStandIn, Relay
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.network.network_policies import restricts_callers
+from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.nodes.placement import places_of
 from portkey_migrate.systems.kube.clients import KUBECTL
+from portkey_migrate.traffic.cilium_policies import FROM_THE_ENTRANCE, refuses_the_entrance, specs_for
 from portkey_migrate.traffic.refresh.discovery import changes_of
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
-from portkey_migrate.traffic.relays.policies import plugin_policies
+from portkey_migrate.traffic.relays.policies import plugin_policies, policies_for
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
 _NOT_CALLED = "give the apps that no other app calls `called: false` in phases/apps.yaml"
@@ -85,9 +89,35 @@ def _apps_before(context: Context) -> list[str]:
 
 def _policies_against_the_entrance(context: Context) -> Iterator[CheckResult]:
     of_plugins = plugin_policies(inventory_of(context), context) if inventory_of(context).relays else {}
-    if policies := [f"{key.kind.partition('.')[0]} {key.name}" for key, policy in of_plugins.items() if ENTRANCE not in str(policy)]:
+    of_cilium = {key: policy for key, policy in of_plugins.items() if key.kind.partition(".")[0] == "CiliumNetworkPolicy"}
+    if refusing := [key for relay in inventory_of(context).relays for key in _refusing_policies(of_cilium, relay, context)]:
+        names = [*dict.fromkeys(f"{key.namespace}/{key.name}" for key in refusing)]
+        what = f"CiliumNetworkPolicy {listed(names)} refuses the entrance, through which users and callers of the other cluster reach the app"
+        yield report(context, "policy-peers", names, what, [FileEdit("add this rule to its `ingress`:"), *file_lines(FROM_THE_ENTRANCE)])
+    elif policies := [f"{key.kind.partition('.')[0]} {key.name}" for key, policy in of_plugins.items() if ENTRANCE not in str(policy)]:
         what = f"{listed(policies)} may refuse the entrance, through which users and callers of the other cluster reach the app"
         yield warn(what, f"if that policy limits who reaches the app, let it admit the Pods of namespace {ENTRANCE}")
+
+
+def _refusing_policies(of_cilium: Mapping[ObjectKey, Object], relay: Relay, context: Context) -> list[ObjectKey]:
+    """Policies add up, so a clusterwide one can admit the entrance. So does the one that a move adds beside a NetworkPolicy."""
+    specs = {key: specs_for(policy, relay.labels) for key, policy in of_cilium.items() if key.namespace == relay.namespace}
+    if not any(specs.values()) or not _is_used_from_outside(relay, context) or any(map(restricts_callers, policies_for(context, "source", relay))):
+        return []
+    clusterwide = readable(context, "source", "CiliumClusterwideNetworkPolicy.cilium.io") or ()
+    added = [spec for policy in clusterwide for spec in specs_for(policy, relay.labels)]
+    is_refused = refuses_the_entrance([*chain.from_iterable(specs.values()), *added])
+    return [key for key, own in specs.items() if is_refused and refuses_the_entrance(own)]
+
+
+def _is_used_from_outside(relay: Relay, context: Context) -> bool:
+    """Whether a route, an open port or a workload of another app leads to one of its Services."""
+    inventory = inventory_of(context)
+    assignment = read_assignment(context, context.app)
+    own = assignment.apps[context.subject.partition("/")[2]].workloads
+    used = [host.service_ref("source") for host in inventory.hosts] + [port.service_ref("source") for port in inventory.open_ports]
+    used += (service.ref("source") for workload in assignment.index.workloads if workload not in own for service in assignment.calls_of(workload))
+    return any(service.namespace == relay.namespace and service.name in relay.services for service in used)
 
 
 @check(scenario="no-room-for-relays", sources="facts/kubernetes#room-on-other-nodes")

@@ -90,6 +90,8 @@ def test_commit_closes_a_route_until_the_plan_accepts_the_loss_of_its_login(tmp_
         line = re.search(r"- app/blog:login:\S+", said)[0]
         with (home / "phases" / "migration.yaml").open("a") as plan:
             plan.write(f"\naccept-losses:\n  {line}\n")
+        blog.expect(0, "advance app blog --to protected")
+        assert "accepted by the plan" in blog.expect(0, "preflight app blog -o json")
         set_login(blog, K3S, is_there=False)  # Flux gets the app only if both clusters have the same objects
         assert "is committed" in blog.expect(0, "advance app blog -y")
         assert not is_closed(blog)

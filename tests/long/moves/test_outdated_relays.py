@@ -158,3 +158,12 @@ def test_an_entrance_that_was_made_without_cilium_is_named_before_the_downtime(t
         assert "the entrance of K3s was not made for Cilium" in notes.expect(0, "preflight app notes")
         notes.expect(0, "refresh -y")
         assert "not made for Cilium" not in notes.expect(0, "preflight app notes")
+
+
+def test_guard_names_a_relay_without_a_pod_after_a_rollback(tmp_path):
+    with home(tmp_path) as (blog, _):
+        blog.expect(0, "rollback app blog -y")
+        blog.expect(0, "guard")
+        blog.patch(TALOS, "ReplicaSet", "pm-relay-blog", spec={"replicas": 0})
+        blog.operator.wait(120)
+        assert "has no ready Pod, so users and callers on Talos do not reach its app" in blog.expect(WRONG, "guard")

@@ -50,7 +50,7 @@ app:
     app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer objects-are-healthy dns-has-one-owner permissions-suffice rollback-is-possible
-    routes-keep-their-logins
+    routes-keep-their-logins app-has-its-addresses
   adopt routed routed: rollback-is-complete runs-only-on-talos operator-agrees
   forget reclaimed forgotten: is-gone operator-agrees
   rollback committed prepared: undos-are-known talos-can-be-changed every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
@@ -66,6 +66,7 @@ app, all at once:
   advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open workloads-can-start-again secrets-are-equal app-needs-no-cluster-ip app-trusts-the-new-proxies objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept node-selectors-match target-allows-the-sysctls target-enforces-policies
   advance transferred started: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer objects-are-healthy routes-keep-their-logins
+    app-has-its-addresses
   adopt routed routed: rollback-is-complete runs-only-on-talos operator-agrees
   forget reclaimed forgotten: is-gone operator-agrees
   rollback committed prepared: undos-are-known talos-can-be-changed every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer

@@ -92,7 +92,7 @@ def test_preflight_names_an_external_address_that_cilium_would_announce(case, gu
     request.addfinalizer(partial(case.target.kubectl, "delete", "ciliuml2announcementpolicy", "all"))
     assert "external IP" not in case.migrate("preflight app blog")
     case.target.patch("/apis/cilium.io/v2alpha1/ciliuml2announcementpolicies/all", {"spec": {"externalIPs": True}})
-    assert f"may announce the external IP {EXTERNAL_ADDRESS} (Service blog/blog)" in case.migrate("preflight app blog")
+    assert f"may announce the external IP {EXTERNAL_ADDRESS} (Service blog/blog)" in case.migrate("preflight app blog", status=3)
 
     case.target.kubectl("apply", f"--filename={CASES / 'blog.yaml'}")
     case.target.patch(BLOG_SERVICE, {"spec": {"externalIPs": [EXTERNAL_ADDRESS]}})

@@ -130,3 +130,17 @@ def test_names_are_followed_through_a_move_and_a_rollback(case):
     case.site.set_address("blog.home.arpa", k3s)
     case.migrate("rollback app blog --to planned -y")
     assert case.faults() == []
+
+
+@pytest.mark.ends_home
+@in_home("answers", Renamed("blog", "journal"), users=False)
+def test_commit_is_refused_while_a_name_has_no_address(case):
+    case.site.set_address("journal.home.arpa", case.source.machine.address)
+    case.migrate("advance app journal --to protected -y")
+    hosts = case.site.computer.folder / "hosts"
+    hosts.write_text(hosts.read_text().replace("journal.home.arpa", "gone.home.arpa"))
+    wait_for("the end of the name", lambda: case.served_by("http://journal.home.arpa/") is None)
+    said = case.migrate("advance app journal -y", status=3)
+    assert "app-has-its-addresses: journal.home.arpa had an IP address before the move" in said
+    case.site.set_address("journal.home.arpa", case.source.machine.address)
+    case.migrate("advance app journal -y")

@@ -1,6 +1,7 @@
 """A claim or a folder of a node that is copied has no other user. What that one wrote after the last pass would stay on K3s."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -130,3 +131,18 @@ def test_later_writer_in_the_folder_of_a_copied_claim_blocks_the_downtime(cluste
     result = run(clusters, CLAIM)
     assert result.verdict == "block"
     assert "has the same files as /srv of Pod jobs/import" in result.message
+
+
+@pytest.mark.parametrize(
+    ("leads_to", "has_ssh", "verdict"),
+    [("/srv/files/new", True, "block"), ("/srv", True, "block"), ("/srv/other", True, "ok"), ("/srv/files", False, "ok")],
+)
+def test_user_behind_a_symbolic_link_is_found_on_the_node(clusters, monkeypatch, leads_to, has_ssh, verdict):
+    monkeypatch.setattr(separate_copies, "read_assignment", lambda _: None)
+    clusters.source.put(visitor("/link"))
+    clusters.inventory = replace(clusters.inventory, volumes=(FOLDER,))
+    context = clusters.context()
+    output = {'for path in /srv/files /link; do realpath "$path" || echo "$path"; done': f"/srv/files\n{leads_to}\n"}
+    context.systems = {**context.systems, "hosts": SimpleNamespace(lets_root_in=lambda _: has_ssh, output=lambda _, line: output[line])}
+    result = registry.check_by_id(CHECK).run(context)
+    assert (result.verdict, "has the same files as /link of Pod jobs/import" in result.message) == (verdict, verdict == "block")

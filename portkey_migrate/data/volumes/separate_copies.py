@@ -18,6 +18,7 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, block, warn
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.text import listed
+from portkey_migrate.data.volumes.linked_folders import linked_to
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.reading import read_assignment, refuse
 from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS
@@ -62,6 +63,13 @@ class Separation:
             yield report(context, _LOSS, _objects(readers), self._sentence(readers), self._fixes(readers))
         if writers := [other.what for other in self._users() if other.writes and self._is_given_up(other)]:
             yield warn(f"the copy of {self._subject} lacks what is written later to {listed(writers)}, which the plan leaves behind")
+
+    def results_for_links(self) -> Iterator[CheckResult]:
+        """If the others reach its files only through symbolic links. Then even two folders of one app would not become one claim."""
+        users = (other for other in self.others if other.users and not is_agent_above(other, self.own) and not self._is_platform(other))
+        if linked := [other for other in users if not self._is_left_behind(other)]:
+            fix = "on K3s, let them mount one PVC, or the hostPath that the link points to. `migrate preflight` then shows what else they need"
+            yield block(f"through a symbolic link, {self._sentence(linked)}", fix, cluster="source")
 
     # ---- who counts ----
 
@@ -202,6 +210,8 @@ def other_accesses(context: Context, inventory: AppInventory) -> Iterator[CheckR
         if others := [other for other in accesses.beside(own) if not own.key == other.key == HOST_PATHS]:
             is_outside = accesses.is_outside(own)
             yield from Separation(context.app, members, own, others, context.plan, read_assignment(context), is_outside).results(context)
+        if linked := linked_to(context, own, accesses):
+            yield from Separation(context.app, members, own, linked, context.plan, read_assignment(context)).results_for_links()
 
 
 def _access_of(volume: Volume, members: Collection[str], accesses: FolderAccesses, context: Context) -> Access:

@@ -92,6 +92,10 @@ class FolderAccesses:
         others = (other for other in found if other != access and not (access.volume and other.volume == access.volume))
         return sorted((other for other in others if not _serves(access, other) and not _serves(other, access)), key=lambda other: other.what)
 
+    def on_host(self, host: str) -> list[tuple[Place, Access]]:
+        """Each access to a folder of one machine or file server, with that folder."""
+        return [(place, access) for place, accesses in self._at.items() if place.host == host for access in accesses]
+
     def of_jobs_into_volumes(self) -> list[Access]:
         """The `hostPath` mounts with which CronJobs reach the volume of a workload, inside it or above it."""
         mounts = (access for owner in self._owners if owner.what.startswith("CronJob ") for access in self._of_owner(owner))

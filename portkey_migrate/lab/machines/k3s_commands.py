@@ -66,6 +66,12 @@ def _id(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
     return done(f"{disk.content.get('uid', 0)}\n")
 
 
+@command(r'for path in (?P<paths>.+); do realpath "\$path" \|\| echo "\$path"; done')
+def _realpath(_: Simulation, __: Machine, ___: Disk, fields: Fields) -> Result:
+    """The lab has no symbolic links."""
+    return done("".join(f"{path}\n" for path in shlex.split(fields["paths"])))
+
+
 @command(r"(?s)sudo -n sh -c (?P<quoted>.+)")
 def _sudo(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     (line,) = shlex.split(fields["quoted"])

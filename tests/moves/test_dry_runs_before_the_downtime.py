@@ -33,10 +33,9 @@ def test_refusal_that_talos_may_repeat_blocks_until_it_is_accepted(tmp_path, che
     assert result_of(check, home, refusal).verdict == "warn"
 
 
-@pytest.mark.parametrize("check", ["copies-are-valid", "pods-pass-pod-security"])
-def test_dry_run_that_the_role_does_not_allow_blocks(tmp_path, check):
+def test_dry_run_that_the_role_does_not_allow_blocks(tmp_path):
     home = all_at_once(home_with(), tmp_path)
     home.systems["source"].rules = list
     home.systems["source"].can_i = lambda **_: {"allowed": False}
-    result = home.check(check)
+    result = home.check("copies-are-valid")
     assert (result.verdict, "migrate roles" in result.fix) == ("block", True)

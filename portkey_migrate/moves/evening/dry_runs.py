@@ -15,9 +15,9 @@ from portkey_migrate.core.cluster.names import MADE_BY, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, workload_kind
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.findings import report
-from portkey_migrate.core.hints import FileEdit, Fix, Fixes, back_to_planned
+from portkey_migrate.core.hints import FileEdit, Fix, Fixes
 from portkey_migrate.core.model import Change, Fields, Member, Observation, Ref, escape_key, unflatten, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, worst_of
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
@@ -138,8 +138,8 @@ def _pods(context: Context, member: Member) -> Iterator[Object]:
 def _admission(context: Context, member: Member, pod: Object, namespace: str) -> CheckResult:
     name = f"the Pod of {member.kind} {member.name}"
     if namespace == _BASELINE.name and not context.exists(_BASELINE):
-        what = f"the Pods were not tried, because no preparation of an app has created the namespace {namespace}"
-        return _unproven(context, member.label, what, Fix(f"{_APPLY_ROLES}, and prepare the app again", back_to_planned(context.subject)))
+        # An earlier release has prepared the apps. `permissions-suffice` refuses a new preparation whose role may not create it.
+        return warn(f"the Pods were not tried, because no preparation of an app has created the namespace {namespace}", cluster="source")
     metadata = {"annotations": {**(value_at(pod, "metadata.annotations") or {}), MADE_BY: "dry-run"}}
     spec = {field: value for field, value in pod["spec"].items() if field not in _NOT_SENT}
     refusal = reason_of(kube_of(context, "source").dry_run_pod(namespace=namespace, metadata=metadata, spec=spec))

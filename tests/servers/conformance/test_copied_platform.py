@@ -10,8 +10,8 @@ import pytest
 from portkey_migrate.core.cluster.managed_fields import entries_of_others, has_fields_to_return
 from tests.e2e.programs import CONDA_PACKAGES, conda_folder
 from tests.servers.conformance.cluster import Cluster
-from tests.servers.conformance.failing_proxy import FailingProxy
 from tests.servers.conformance.test_install_tasks import NODES, Owner
+from tests.support.failing_proxy import FailingProxy
 from tests.support.passing_errors import PassingErrors, repeat_until_done
 from tests.support.samples import sample_from_environment
 
@@ -114,7 +114,8 @@ def test_copy_with_passing_errors_has_the_content_and_the_managers_of_k3s(owner,
             said = process.stdout.read()
         return process.returncode, said
 
-    with closing(FailingProxy(owner.clusters[0], errors)) as k3s, closing(FailingProxy(owner.clusters[1], errors)) as talos:
+    k3s, talos = (FailingProxy(cluster.kubeconfig, cluster.authority, errors) for cluster in owner.clusters)
+    with closing(k3s), closing(talos):
         direct, owner.environment["KUBECONFIG"] = owner.environment["KUBECONFIG"], f"{k3s.kubeconfig}:{talos.kubeconfig}"
         write_plan(owner)
         errors.most, errors.begin_with_a_write = 8, True

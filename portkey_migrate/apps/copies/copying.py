@@ -5,6 +5,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.copies.cluster_ips import fix_for_cluster_ip, with_cluster_ip
 from portkey_migrate.apps.copies.node_ports import fix_for_node_port, with_node_ports
+from portkey_migrate.apps.copies.rollouts import with_one_writer
 from portkey_migrate.apps.local_time.copies import in_local_time
 from portkey_migrate.apps.pods.folder_mounts import mounts_of_claims
 from portkey_migrate.core.checks import check
@@ -144,7 +145,7 @@ class CopyObject(StepOnTalos):
             out |= self._pinned_images(original, context)
         if self.object_kind in WORKLOADS:
             out |= mounts_of_claims(self.object_kind, unflatten(out), self.namespace, context.inventory)
-        return {**out, **self._stopped(context)}
+        return {**with_one_writer(out, original, context), **self._stopped(context)}
 
     def _pinned_images(self, original: Mapping[str, Any], context: Context) -> Fields:
         """A move upgrades nothing, and a tag can lead to another image now."""

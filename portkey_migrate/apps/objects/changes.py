@@ -8,6 +8,7 @@ from copy import deepcopy
 from typing import Any
 
 from portkey_migrate.apps.copies.copying import CopyObject
+from portkey_migrate.apps.copies.rollouts import with_one_writer
 from portkey_migrate.apps.objects.arrival import version_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -91,8 +92,10 @@ def _is_same_on_target(context: Context, key: ObjectKey) -> bool:
         return False
     if key.kind == "Secret":
         return original.get("data") == copy.get("data") or values_of(original, context) is Values.RENEWED
-    as_it_is, as_copied = cleaned(key.kind, original), CopyObject(*key).content(context)
-    return comparable(key.kind, cleaned(key.kind, copy)) in (comparable(key.kind, as_it_is), comparable(key.kind, as_copied))
+    as_it_is = cleaned(key.kind, original)
+    as_applied_to_the_copy = with_one_writer(as_it_is, original, context)
+    forms = (as_it_is, as_applied_to_the_copy, CopyObject(*key).content(context))
+    return comparable(key.kind, cleaned(key.kind, copy)) in (comparable(key.kind, form) for form in forms)
 
 
 def scaled(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, Any]]) -> Iterator[str]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
+from portkey_migrate.apps.copies.rollouts import given_recreate
 from portkey_migrate.apps.gitops.takeover import not_from_git
 from portkey_migrate.apps.local_time.copies import added_for_the_zone
 from portkey_migrate.apps.objects.temporary import LABEL
@@ -30,6 +31,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.data.relocation.ending import OLD_FOLDER, directories_that_stay, removal_of
 from portkey_migrate.data.volumes.ceph import Blocklist
+from portkey_migrate.data.volumes.host_path_fence import MakeHostPathPolicy
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.inspection.workloads.images import is_still_pinned
 from portkey_migrate.journal import file, outages, state_files
@@ -70,6 +72,7 @@ _KINDS = {
 }
 #: The folders of state/ that only a move or a rollback reads.
 _FOLDERS = {"undo": "rollback runbooks", "charts": "downloaded charts"}
+_RECREATES = "rollout strategy Recreate in place of the default"
 _PINNED = "pinned to the digests that K3s ran, until you set their tags again"
 _SHOWN = 12
 _FINISHED = "The migration is finished. The Pods of deleted objects may need a minute to end."
@@ -268,6 +271,8 @@ class Finisher:
         for step, row in sent_steps(context):
             if isinstance(step, ForAddress) and row.change is not None and row.change.call == "create":
                 yield Listed(_TALOS, "for a moved address; put it in Git", _name(row.change.ref))
+            elif type(step) is MakeHostPathPolicy and row.change is not None and context.exists(row.change.ref):
+                yield Listed(_TALOS, "admission policy that refuses a copied hostPath", row.change.ref.name)
             elif isinstance(step, SnapshotFiles):
                 yield Listed("file server", "snapshots by your command", step.task)
             elif isinstance(step, Blocklist) and row.change is not None:
@@ -297,6 +302,7 @@ class Finisher:
                 yield Listed(_K3S, "stopped app, and its fence" if is_fenced else "stopped app, without a fence", app.name)
             pinned = (member.ref("target") for member in inventory.members if is_still_pinned(context, member))
             yield from (Listed(_TALOS, _PINNED, _name(ref)) for ref in pinned)
+            yield from (Listed(_TALOS, _RECREATES, _name(ref)) for ref in given_recreate(inventory, context))
             yield from (Listed(_TALOS, f"{what}; keep it in your manifests", name) for what, name in added_for_the_zone(inventory, context))
             if inventory.copied and inventory.moves_alone:
                 yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)

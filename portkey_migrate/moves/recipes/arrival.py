@@ -115,7 +115,8 @@ def _announce_restart(members: Sequence[Member], engine: str) -> Confirm:
     return Confirm(
         f"{'Argo CD' if engine == ARGOCD else 'Flux'} takes over {listed([f'{member.kind} {member.name}' for member in members])}. "
         "Where Git names an image by a tag, the Pods restart once with that tag, if it still points to the image that runs. "
-        "If they do not answer as before, they get the pinned digest back. Continue?"
+        "If they do not answer as before, they get the pinned digest back. "
+        "A change in Git since the move then restarts them as it would have on K3s. Continue?"
     )
 
 

@@ -231,7 +231,7 @@ class Session:
         refuse_unrestored(self.journal, None)
         outcome = Finisher(self.transitions, self.connections, self.journal.state).run(show)
         kept = f"The clusters keep no copy of the journal and the credentials. Store this encrypted one elsewhere: {self.copies.write_file()}"
-        return replace(outcome, lines=(*outcome.lines[:-1], kept, *outcome.lines[-1:]))
+        return replace(outcome, lines=(*outcome.lines[:-1], kept, *self.copies.about_the_passphrase(), *outcome.lines[-1:]))
 
     def restore_from_snapshots(self) -> Outcome:
         self._doing("rollback all --from-snapshots")

@@ -21,7 +21,7 @@ from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.data.exports.repository import PASSWORD
 from portkey_migrate.journal import archive, file, hmac_keys, state_files
-from portkey_migrate.journal.encryption import CopyKey
+from portkey_migrate.journal.encryption import PASSPHRASE_FILE, CopyKey
 from portkey_migrate.journal.rows import when
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.subjects.waiting import holding
@@ -92,6 +92,12 @@ class JournalCopies:
         self._key = replace(self.require_key(), is_stored_elsewhere=True)
         with file.writing(self._credentials):
             self._key.save(self._credentials)
+
+    def about_the_passphrase(self) -> list[str]:
+        """A sentence if only this computer is known to have it."""
+        generated = self._credentials / PASSPHRASE_FILE
+        is_only_here = generated.is_file() and not self.require_key().is_stored_elsewhere
+        return [f"Only its passphrase opens it, so store that in another place: {generated}"] if is_only_here else []
 
     # ---- storing ----
 

@@ -29,13 +29,15 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.deployers import INSTANCE
 from portkey_migrate.inspection.assignment.external import written_destinations
-from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
+from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, short_kind
 from portkey_migrate.inspection.assignment.references import needs_of_pods
 from portkey_migrate.inspection.network.network_policies import applies_to, digest_of_rules, is_other_policy, rules_of
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
 from portkey_migrate.inspection.objects.object_rules import digest_of
 
 SETTINGS, VALUES = ("Secret", "ConfigMap"), ("data", "binaryData")
+#: The kinds, without their group, with which an ingress controller decides whom it admits.
+OF_ROUTES = ("Middleware", "MiddlewareTCP", "TLSOption")
 IMAGE = "image"  # in place of a kind: `image/NAMESPACE/MEMBER/CONTAINER`
 STATES = "states"  # a value of a result: by side, what `AppOnCluster.state` has returned
 NEEDS_NO_START = "needs_no_start"  # beside it: the app has no workload, so Talos serves it already
@@ -174,7 +176,8 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
         return block(f"the app on Talos does not mount PVC {listed(unused)}, so it would start without the data from K3s", fix, cluster="target")
     keys = {*map(ObjectKey.parse, (*inventory.owned, *inventory.shared, *(f"Secret/{name}" for name in inventory.secrets)))}
     # What Talos gets later, such as the Secret for its own backups, differs on purpose. So do the records of Helm.
-    on_talos = target.objects(*sorted({key.kind for key in keys if key.kind in SETTINGS or is_other_policy(key.kind)}))
+    kinds = {key.kind for key in keys if key.kind in SETTINGS or short_kind(key) in OF_ROUTES or is_other_policy(key.kind)}
+    on_talos = target.objects(*sorted(kinds))
     named = [key for key, found in on_talos.items() if key in keys and ObjectMeta(found).labels.get("owner") != "helm"]
     named += [ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes if inventory.has_relays]
     named += [key for key, service in source.objects("Service").items() if key in keys and not value_at(service, "spec.selector")]

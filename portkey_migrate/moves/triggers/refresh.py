@@ -14,6 +14,7 @@ from portkey_migrate.moves.subjects.unfinished import unfinished
 from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
 from portkey_migrate.moves.triggers.rule import rule_of
 from portkey_migrate.traffic.refresh.discovery import Outdated, of_begun_app, of_entrances, of_stand_in, unready_on_talos
+from portkey_migrate.traffic.refresh.logins import changed_logins
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
@@ -31,7 +32,9 @@ def find_outdated(subjects: Subjects) -> list[Outdated]:
         return []
     found: list[Outdated] = []
     for app, inventory in apps:
-        found += of_begun_app(inventory, "target" if app.serves == "target" else "source", Record(subjects.journal, app.id).states, context)
+        states = Record(subjects.journal, app.id).states
+        found += of_begun_app(inventory, "target" if app.serves == "target" else "source", states, context)
+        found += changed_logins(inventory, states, context) if app.serves == "target" else ()
     stand_ins = read_stand_ins(context) if any(inventory.adoption is None for _, inventory in apps) else ()
     found += (part for stand_in in stand_ins if not stand_in.problem for part in of_stand_in(stand_in, context))
     found += of_entrances(context)

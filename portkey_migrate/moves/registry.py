@@ -26,7 +26,6 @@ from portkey_migrate.apps.local_time import copies as local_time_copies
 from portkey_migrate.apps.objects import carrying, changes, health, namespace, ownership, state, temporary
 from portkey_migrate.apps.platform import carried, custom_dns, identity, later_settings, seed, temporary_values
 from portkey_migrate.apps.platform import installation as platform_installation
-from portkey_migrate.apps.platform.charts import check as charts_check
 from portkey_migrate.apps.platform.charts import passwords
 from portkey_migrate.apps.platform.copy import checks as platform_checks
 from portkey_migrate.apps.platform.copy import steps as platform_steps
@@ -86,6 +85,7 @@ from portkey_migrate.machines.talos import disks as talos_disks
 from portkey_migrate.machines.talos import installation as talos_installation
 from portkey_migrate.machines.talos import options as talos_options
 from portkey_migrate.machines.talos import steps as talos_steps
+from portkey_migrate.moves.checks import charts as charts_check
 from portkey_migrate.moves.checks import mixed_machines, permissions, prerequisites, restarts, whole_plan
 from portkey_migrate.moves.checks import rollback as rollback_checks
 from portkey_migrate.moves.evening import dry_runs, image_sources, pulls

@@ -31,7 +31,7 @@ left-out:
     addresses-can-move app-needs-no-cluster-ip app-needs-no-peer-address app-needs-no-udp-relay app-starts-without-its-hosts
     app-trusts-the-new-proxies callers-still-reach-the-app dns-has-one-owner dns-is-recorded dns-names-are-kept names-lead-to-the-app
     node-ports-are-free only-nodes-reach-called-services relays-are-ready relays-fit routes-are-served stand-in-is-current stand-ins-are-ready
-    target-enforces-policies target-ingress-answers tunnel-reaches-all-routes
+    target-enforces-policies target-ingress-answers tunnel-reaches-all-routes app-has-its-addresses routes-keep-their-logins
   No workload is scaled or changed, so no deployer and no scaler has anything to correct: >
     flux-can-take-over flux-mounts-no-copied-folder flux-pause-is-tolerated gitops-pause-is-tolerated gitops-stays-paused
     app-works-before-the-commit app-works-with-gitops finished-jobs-do-not-run-again

@@ -37,12 +37,12 @@ def route_to(port, address=ATTIC):
 
 @pytest.fixture
 def planned(load):
-    def plan(*objects, has_programs=True, resolver="192.0.2.1", **options):
+    def plan(*objects, has_programs=True, resolver="192.0.2.1", sockets="", jobs="", **options):
         def ssh(machine, line):
             is_attic = has_programs and machine == "attic"
             answers = {
-                "-Htulpn": OF_K3S + OTHERS * is_attic,
-                "/etc/systemd/system/*": "k3s.service\n" + "grafana-server.service\nmeter.service\n" * is_attic,
+                "-Htulpn": OF_K3S + OTHERS * is_attic + sockets * (machine == "attic"),
+                "/etc/systemd/system/*": "k3s.service\n" + "grafana-server.service\nmeter.service\n" * is_attic + jobs * (machine == "attic"),
                 "/cgroup": GROUPS,
                 "podman": CONTAINERS * is_attic,
                 "^nameserver": f"nameserver {resolver}",
@@ -82,6 +82,21 @@ def test_programs_containers_and_services_block_until_each_is_accepted(planned):
     assert f"attic also runs {programs}." in result["why"]
     assert accept(home, result) == ["pihole-FTL", "grafana", "homebridge", "meter.service", "watchtower"]
     assert results(home) == []
+
+
+def test_timers_and_cron_jobs_block_until_each_is_accepted(planned):
+    home = planned(has_programs=False, jobs="restic@nas.timer\n/var/spool/cron/crontabs/root\n")
+    [result] = results(home)
+    assert result["verdict"] == "block"
+    assert "attic also runs restic@nas.timer and the cron jobs of /var/spool/cron/crontabs/root." in result["why"]
+    assert accept(home, result) == ["restic@nas.timer", "/var/spool/cron/crontabs/root"]
+    assert results(home) == []
+
+
+def test_name_that_only_begins_like_one_of_kubernetes_blocks(planned):
+    socket = 'tcp LISTEN 0 4096 *:8001 *:* users:(("kubectl",pid=800,fd=3))\n'
+    [result] = results(planned(has_programs=False, sockets=socket, jobs="k3s-backup.service\n"))
+    assert "attic also runs kubectl (port 8001) and k3s-backup.service." in result["why"]
 
 
 @pytest.mark.parametrize("all_at_once", [False, True])

@@ -19,19 +19,21 @@ from portkey_migrate.inspection.assignment.external import written_destinations
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.machines.talos.installation import k3s_machines, of_each_machine
-from portkey_migrate.systems.k3s.hardware import read_name_servers
+from portkey_migrate.systems.k3s.hardware import read_name_servers, service_of
 from portkey_migrate.systems.k3s.hosts import hosts_of
-from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, Read, read_containers, read_listeners, read_own_units
+from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, Read, read_containers, read_listeners
+from portkey_migrate.systems.k3s.own_jobs import read_own_jobs
 
 _DNS_PORT = 53
 _SHOWN = 12
-#: They belong to Kubernetes or to each Linux, or another check names them: DHCP, time servers and tunnels.
+#: They belong to Kubernetes or to each Linux, or another check names them: DHCP, time servers and tunnels. Linux cuts a name at 15 characters.
 _USUAL_PROGRAMS = re.compile(
-    r"k3s.*|kube.*|containerd.*|sshd|dropbear|systemd.*|dhclient|dhcpcd|NetworkManager|wpa_supplicant|avahi-daemon|rpcbind|rpc\..*|chronyd|ntpd"
-    r"|tailscaled"
+    r"k3s|k3s-(server|agent)|kubelet|kube-(apiserver|controller|scheduler|proxy)|containerd|sshd|dropbear|systemd|systemd-(resolve|network|timesyn)"
+    r"|dhclient|dhcpcd|NetworkManager|wpa_supplicant|avahi-daemon|rpcbind|rpc\.(statd|mountd|rquotad)|chronyd|ntpd|tailscaled"
 )
-#: The unit of K3s, and those that an owner replaces to change their options. Snap writes its units where an owner does.
-_USUAL_UNITS = re.compile(r"(k3s[\w-]*|containerd|cri-docker|docker|iscsid|multipathd|qemu-guest-agent|sshd?|tailscaled|snap\..*)\.service")
+#: An owner replaces these units to change their options.
+_USUAL_UNITS = re.compile(r"(containerd|cri-docker|docker|iscsid|multipathd|qemu-guest-agent|sshd?|tailscaled)\.service")
+_K3S_UNITS = ("k3s.service", "k3s-agent.service")
 _DHCP_PORTS = (67, 68, 546, 547)
 #: They hold the port of a container, which has a better name.
 _PROXIES = ("docker-proxy", "dockerd", "conmon", "rootlessport", "rootlesskit")
@@ -62,19 +64,21 @@ class _Way(NamedTuple):
 )
 @of_each_machine
 def no_program_is_lost_with_the_node(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """No container, listening program or systemd service of your own runs on the node outside K3s."""
+    """No container, listening program, systemd service, timer or cron job of your own runs on the node outside K3s."""
     read = _reader(context, node, address)
     addresses = {address, *(own.partition("/")[0] for own in chain.from_iterable(link.addresses for link in hardware.links))}
     try:
         containers = read_containers(read)
         listeners = read_listeners(read)
-        units = read_own_units(read)
+        jobs = read_own_jobs(read)
     except Blocked as error:
         yield unknown(f"the programs of {node.name} are not known, because {error.what}", error.advice)
         return
-    outside = {listener: program for listener in listeners if (program := _program_of(listener, address))}
+    of_k3s = _units_of_k3s(context, f"{node.name}@{address}", jobs.units, listeners)
+    outside = {listener: program for listener in listeners if (program := _program_of(listener, address, of_k3s))}
     programs = {listener.port: program for listener, program in outside.items()}
-    without_port = _silent_units(units, [*outside])
+    without_port = _silent_units([unit for unit in jobs.units if unit not in of_k3s], [*outside])
+    without_port += [_Program(f"the cron jobs of {file}", file) for file in jobs.cron_files]
     for container in containers:
         program = _Program(f"the container {container.name}", container.name)
         programs |= dict.fromkeys(container.ports, program)
@@ -101,11 +105,19 @@ def _reader(context: Context, node: Node, address: str) -> Read:
     return partial(hosts_of(context).output, f"{node.name}@{address}")
 
 
-def _program_of(listener: Listener, address: str) -> _Program | None:
+def _units_of_k3s(context: Context, machine: str, units: Sequence[str], listeners: Sequence[Listener]) -> Collection[str]:
+    """K3s can be installed under a name such as k3s-node.service. Only the unit's command tells that from k3s-backup.service."""
+    names = chain(units, *(listener.control_groups.replace("\n", "/").split("/") for listener in listeners))
+    is_unclear = any(name.startswith("k3s") and name.endswith(".service") and name not in _K3S_UNITS for name in names)
+    service = service_of(context, machine) if is_unclear else None
+    return (service.unit,) if service is not None else _K3S_UNITS
+
+
+def _program_of(listener: Listener, address: str, k3s_units: Collection[str]) -> _Program | None:
     """The program outside K3s that other computers can reach at this port; None for any other listener."""
     is_client = listener.protocol == "udp" and listener.port >= _FIRST_CLIENT_PORT
     is_reachable = listener.address in (*ANY_ADDRESS, address) and listener.link != "lo" and listener.port not in _DHCP_PORTS
-    is_of_k3s = re.search(r"kubepods|/k3s[\w-]*\.service", listener.control_groups)
+    is_of_k3s = "kubepods" in listener.control_groups or any(f"/{unit}" in listener.control_groups for unit in k3s_units)
     if not is_reachable or is_client or is_of_k3s or _USUAL_PROGRAMS.fullmatch(listener.program):
         return None
     if not listener.program:
@@ -114,7 +126,7 @@ def _program_of(listener: Listener, address: str) -> _Program | None:
 
 
 def _silent_units(units: Sequence[str], named: Sequence[Listener]) -> list[_Program]:
-    """The owner's services that no port has shown. `named`: the listeners that are reported."""
+    """The owner's services and timers that no port has shown. `named`: the listeners that are reported."""
     own = (unit for unit in units if not _USUAL_UNITS.fullmatch(unit))
     return [_Program(unit, unit) for unit in own if not any(f"/{unit}" in listener.control_groups for listener in named)]
 

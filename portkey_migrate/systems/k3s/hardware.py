@@ -55,7 +55,7 @@ def _search_domains(context: Context, machine: str) -> tuple[str, ...]:
     """The machine's search domains, without those that K3s keeps from its Pods. On Talos, the Pods get all."""
     hosts = hosts_of(context)
     domains = parse_search_domains(hosts.output(machine, _SEARCH_LINE.format("/etc/resolv.conf")))
-    service = _service(context, machine) if domains else None
+    service = service_of(context, machine) if domains else None
     if service is None or not service.resolver_file:
         return domains
     of_pods = parse_search_domains(hosts.output(machine, _SEARCH_LINE.format(quote(service.resolver_file))))
@@ -127,7 +127,7 @@ def read_devices(hosts: Hosts, machine: str) -> Hardware:
     return replace(found, links=tuple(replace(link, kind=WIFI) if link.name in wireless else link for link in found.links))
 
 
-def _service(context: Context, machine: str) -> K3sService | None:
+def service_of(context: Context, machine: str) -> K3sService | None:
     for role in ("server", "agent"):
         with suppress(Blocked):  # it has the other role
             return hosts_of(context).service(machine, role=role)
@@ -136,7 +136,7 @@ def _service(context: Context, machine: str) -> K3sService | None:
 
 def _has_data_dir(context: Context, machine: str, disk: Disk) -> bool:
     """Whether K3s was told to keep its data on this disk."""
-    service = _service(context, machine) if disk.mounts else None
+    service = service_of(context, machine) if disk.mounts else None
     if service is None:
         return False
     folder = PurePosixPath(service.data_dir)

@@ -17,11 +17,6 @@ _SOCKET = re.compile(
     r"(?m)^(?P<protocol>tcp|udp)\s+\S+\s+\d+\s+\d+\s+(?P<address>[^\s%]+)(%(?P<link>\S+))?:(?P<port>\d+)[ \t]+\S+"
     r'([ \t]+users:\(\("(?P<program>[^"]*)",pid=(?P<pid>\d+))?'
 )
-#: Packages keep their units in /usr/lib, and `systemctl enable` only links to them. A unit that runs has a control group.
-_OWN_UNITS = (
-    "for unit in /etc/systemd/system/*.service; do "
-    '[ -L "$unit" ] || ! grep -qs . "/sys/fs/cgroup/system.slice/${unit##*/}/cgroup.procs" || echo "${unit##*/}"; done'
-)
 _PUBLISHED_PORTS = re.compile(r":(\d+)(?:-(\d+))?->")
 
 
@@ -90,11 +85,6 @@ def read_listeners(read: Read) -> list[Listener]:
         )
         for socket in sockets
     ]
-
-
-def read_own_units(read: Read) -> list[str]:
-    """The running services of systemd that no package has installed, such as that of K3s."""
-    return read(_OWN_UNITS).split()
 
 
 def read_containers(read: Read) -> list[Container]:

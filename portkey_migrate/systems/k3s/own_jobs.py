@@ -14,7 +14,7 @@ _SERVICES = (
     '! grep -qs . "/sys/fs/cgroup/system.slice/${unit##*/}/cgroup.procs" || echo "${unit##*/}"; done'
 )
 _TIMERS = (
-    "for unit in /etc/systemd/system/*.wants/*.timer /root/.config/systemd/user/*.wants/*.timer /home/*/.config/systemd/user/*.wants/*.timer; do "
+    "for unit in /etc/systemd/system/*.wants/*.timer ~root/.config/systemd/user/*.wants/*.timer /home/*/.config/systemd/user/*.wants/*.timer; do "
     'case $(readlink -f "$unit") in /usr/lib/*|/lib/*) continue;; esac; '
     f'[ ! -f "$unit" ] || {_IS_OF_A_SNAP} || echo "${{unit##*/}}"; done'
 )

@@ -42,7 +42,7 @@ def jobs_of(root: Path, files: Mapping[str, str], links: Mapping[str, str]) -> O
         (root / name).symlink_to(root / target)
 
     def read(line: str) -> str:
-        moved = re.sub(r"""(?<=[ "^])(?=/(etc|var|sys|root|home|usr)/)""", str(root), line)
+        moved = re.sub(r"""(?<=[ "^])(?=/(etc|var|sys|home|usr)/)""", str(root), line.replace("~root", str(root)))
         return subprocess.run(["sh", "-c", moved], capture_output=True, text=True, check=True).stdout.replace(str(root), "")
 
     return read_own_jobs(read)

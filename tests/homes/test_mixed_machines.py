@@ -144,3 +144,32 @@ def test_registry_that_limits_requests_is_asked_again_later(load):
     assert "run the command again later" in fix_of(home, CHECK).splitlines()[0]
     build_images_for(home, "amd64", "arm64")
     assert CHECK not in blocks(home)
+
+
+def operated(**pods):
+    """A custom resource, and the StatefulSet that its operator has made."""
+    resource = manifest("Alertmanager.monitoring.coreos.com/alerts/main", {"replicas": 1, **pods})
+    made = workload("StatefulSet/alerts/alertmanager-main", image="example.org/alertmanager:1", pods=pods, owner=resource)
+    made["metadata"]["ownerReferences"][0]["controller"] = True
+    return [resource, made]
+
+
+def test_pods_of_an_operator_have_to_select_the_machines_for_their_image(load):
+    home = load("boards", manifest("Namespace//alerts"), *operated())
+    home.init(all_at_once=True)
+    build_images_for(home, "arm64")
+    assert "give the Pods of Alertmanager main this setting" in fix_of(home, CHECK, "app", "alerts")
+    for changed in operated(nodeSelector={"kubernetes.io/arch": "arm64"}):
+        home.k3s.put(changed)
+    assert CHECK not in blocks(home, "app", "alerts")
+
+
+def test_custom_resource_that_names_a_node_of_k3s_blocks_until_it_allows_both(load):
+    home = load("three-machines", manifest("Namespace//alerts"), *operated(nodeSelector={"kubernetes.io/hostname": "attic"}), talos=fresh_talos())
+    home.init()
+    assert yaml.safe_load(home.read("phases/migration.yaml"))["node-names"] == {"attic": "shed"}
+    assert "remove that selector, or also allow shed" in fix_of(home, CHECK, "app", "alerts")
+    terms = [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["attic", "shed"]}]}]
+    for changed in operated(affinity={"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}}):
+        home.k3s.put(changed)
+    assert CHECK not in blocks(home, "app", "alerts")

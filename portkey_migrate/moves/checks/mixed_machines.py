@@ -9,23 +9,25 @@ from portkey_migrate.apps.workloads.admission import spec_on_talos, starting_mem
 from portkey_migrate.apps.workloads.node_demands import repelling_taints, selected_nodes
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
-from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.cluster.workloads import BUILT_IN, pod_spec
+from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import Member, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.architectures import LOSS, Builds, architecture_of, architectures_in, images_of, lacking_images, read_builds
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
-from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, ARM_32
+from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, ARM_32, is_from_git, named_nodes
 from portkey_migrate.inspection.nodes.placement import is_selected, places_of
 from portkey_migrate.inspection.nodes.talos_nodes import patch_lines, talos_nodes
 from portkey_migrate.inspection.workloads.images import images_from_the_disk, short_reference
 from portkey_migrate.machines.drain import pods_on
+from portkey_migrate.systems.helm import texts_in
 
 
 class _Start(NamedTuple):
@@ -47,9 +49,10 @@ class _Start(NamedTuple):
 def images_fit_the_machines(context: Context) -> CheckResult:
     """In a cluster with several CPU architectures, a move or a drain can start a Pod only on a node for which its images are built.
 
-    In any cluster, the other nodes have the images that were imported to a node that is drained.
+    In any cluster, the other nodes have the images that were imported to a node that is drained, and `node-names` leaves no Pod of a
+    Kubernetes operator without a node.
     """
-    results = [*_imported_images(context, context.node.name)] if context.node is not None else []
+    results = [*_imported_images(context, context.node.name)] if context.node is not None else [*_old_node_names(context)]
     on_talos = talos_nodes(context) if context.node is None else ()
     architectures = architectures_in(context.list("source", "Node"), on_talos)
     if len(architectures) <= 1:
@@ -65,13 +68,53 @@ def _of_app(context: Context) -> Iterator[_Start]:
     """If the plan creates Talos, a machine that it does not convert gets no Pod."""
     inventory = inventory_of(context)
     planned = context.plan.nodes if not context.can_ask_talos else ()
+
+    def nodes_for(spec: Object) -> list[Object]:
+        selected = (node for node in selected_nodes(context, spec) if not repelling_taints(spec, node))
+        return [node for node in selected if not planned or ObjectMeta(node).name in planned]
+
     for member in starting_members(inventory) if not inventory.installed else ():
-        spec = spec_on_talos(context, member)
-        nodes = [
-            node for node in selected_nodes(context, spec) if not repelling_taints(spec, node) and (not planned or ObjectMeta(node).name in planned)
-        ]
         on_k3s = pod_spec(member.kind, context.get(member.ref("source")).object)
-        yield _Start(ObjectKey(member.kind, member.namespace, member.name), on_k3s, nodes, context.subject)
+        yield _Start(_key(member), on_k3s, nodes_for(spec_on_talos(context, member)), context.subject)
+    for member, spec in _of_operators(context):
+        yield _Start(_key(member), spec, nodes_for(spec), context.subject)
+
+
+def _key(member: Member) -> ObjectKey:
+    return ObjectKey(member.kind, member.namespace, member.name)
+
+
+def _of_operators(context: Context) -> Iterator[tuple[Member, Object]]:
+    """The Pod specs that operators have made of the app's custom resources, without the node that the scheduler has chosen."""
+    inventory = inventory_of(context)
+    for member in (member for member in inventory.members if member.kind not in BUILT_IN and not inventory.installed):
+        for pods in read_assignment(context, context.app).pods_of(_key(member)):
+            yield member, {**pods.spec, "nodeName": None}
+
+
+def _old_node_names(context: Context) -> Iterator[CheckResult]:
+    """`node-names` changes no custom resource. Without that key, or with GitOps, `plan-can-finish` finds the Pods that lack a node."""
+    names = context.plan.node_names
+    for member, spec in _of_operators(context) if names and not is_from_git(context) else ():
+        written = {*texts_in(value_at(context.get(member.ref("source")).object, "spec"))}
+        old = sorted(named_nodes(spec) & names.keys() & written)
+        if old and not selected_nodes(context, spec):
+            what = f"{member.kind} {member.name} selects the node {listed(old)}, and `node-names` does not change a custom resource"
+            fix = [Fix(f"remove that selector, or also allow {listed([names[name] for name in old])}:"), *_edit(context, _key(member))]
+            if _has_copy(context, _key(member)):
+                fix.append(Fix("then remove the copy that Talos has", back_to_planned(context.subject)))
+            yield block(what, fix, cluster="both")
+
+
+def _has_copy(context: Context, workload: ObjectKey) -> bool:
+    try:
+        return context.can_ask_talos and context.exists(workload.ref("target"))
+    except NotServed:  # Talos does not have its operator yet
+        return False
+
+
+def _edit(context: Context, workload: ObjectKey) -> list[Fix]:
+    return [*kubectl_lines(context, "source", ["-n", workload.namespace, "edit", workload.kind.lower(), workload.name])]
 
 
 def _of_drain(context: Context, machine: str) -> Iterator[_Start]:
@@ -126,7 +169,7 @@ def _wrong_machine(context: Context, start: _Start, builds: Mapping[str, Builds]
         possible = " or ".join(name for name in fitting if name != ARM_32)
         machine = f"first give Talos a node with {possible}, or " if possible else ""
         fix = [Fix(f"{machine}give {workload} an image that is also built for {architecture_of(wrong[0])}")]
-    if context.node is None and context.can_ask_talos and context.exists(start.workload.ref("target")):
+    if context.node is None and _has_copy(context, start.workload):
         fix.append(Fix("after a change to the workload, remove the copy that Talos has", back_to_planned(context.subject)))
     images = chain.from_iterable(lacking_images(start.spec, node, builds) for node in wrong)
     return report(context, LOSS, images, what, fix, subject=start.subject, cluster="both")
@@ -139,10 +182,11 @@ def _select(context: Context, workload: ObjectKey, architectures: Sequence[str])
         terms = [{"matchExpressions": [{"key": ARCHITECTURE, "operator": "In", "values": architectures}]}]
         lines = patch_lines({"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}}})
     advice = f"add this to the Pod spec of {workload.kind} {workload.name}, which restarts them:"
+    if workload.kind not in (*BUILT_IN, "Job", "Pod", "ReplicaSet"):
+        advice = f"give the Pods of {workload.kind} {workload.name} this setting, in the field that its operator has for that:"
     if read_assignment(context, context.app).deployers.source_of(workload):
         return [FileEdit(f"in Git, {advice}"), *lines]
-    edit = kubectl_lines(context, "source", ["-n", workload.namespace, "edit", workload.kind.lower(), workload.name])
-    return [Fix(advice), *lines, Fix("in its manifest, or with:"), *edit]
+    return [Fix(advice), *lines, Fix("in its manifest, or with:"), *_edit(context, workload)]
 
 
 def _doubt(context: Context, start: _Start, builds: Mapping[str, Builds]) -> CheckResult | None:

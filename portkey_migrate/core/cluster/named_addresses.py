@@ -30,6 +30,13 @@ def services_in(text: str, namespace: str) -> Iterator[ObjectKey]:
             yield ObjectKey("Service", place or namespace, name)
 
 
+def hosts_in(text: str) -> Iterator[str]:
+    """The host names in a text. A name without a dot needs a URL or a port, or must be the whole text."""
+    for match in _HOST.finditer(text):
+        if "." in match[1] or match[2] or match[0] == text or text.endswith("://", 0, match.start()):
+            yield match[1].lower().rstrip(".")
+
+
 def networks_in(text: str) -> list[IPv4Network]:
     """The networks in a text, however they are written. A single address counts as a network."""
     networks = []

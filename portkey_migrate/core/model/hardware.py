@@ -81,6 +81,7 @@ class Link:
     parent: str = ""  # the link that a VLAN is on
     vlan: int = 0  # its tag
     vlan_protocol: str = ""  # 802.1q or 802.1ad
+    usb_driver: str = ""  # of a USB adapter
 
 
 @dataclass(frozen=True)

@@ -185,6 +185,7 @@ def _firmware(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Result:
 @command(r"for (?P<what>unit) in /etc/systemd/system/.+; done")
 @command(r"grep -sH '' \S+/(?P<what>kubelet)\.conf\.d/\*\.conf \|\| true")
 @command(r"for table in .+/net/(?P<what>udp)\); .+; true")
+@command(r"grep -s '' /etc/(?P<what>hosts) \|\| true")
 @command(r"timeout 20 (?P<what>du) .+ \|\| true")
 @command(r"grep -sH '' /etc/rancher/k3s/(?P<what>registries)\.yaml \|\| true")
 def _fixed_output(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Result:

@@ -40,6 +40,7 @@ from portkey_migrate.machines.drain import hosts_that_wait
 from portkey_migrate.machines.k3s import dhcp
 from portkey_migrate.machines.talos import boards, links
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, other_owner_of_mac, survey
+from portkey_migrate.machines.talos.usb_adapters import missing_drivers
 from portkey_migrate.machines.talos.vlan_filter import filtered_vlans
 from portkey_migrate.systems.k3s.hardware import WIFI
 from portkey_migrate.systems.k3s.hosts import hosts_of
@@ -102,6 +103,7 @@ def network_fits_talos(context: Context, node: Node, address: str, hardware: Har
     """Talos can get the network and the time servers that the machine has, the plan's IP addresses fit it, and no DHCP server stops."""
     yield from _time_servers(context, node, hardware)
     yield from _wifi(context.plan, node, address, hardware)
+    yield from missing_drivers(context, node, address, hardware)
     yield from _mac(context.plan, node, address, hardware)
     yield from dhcp.stopped_servers(context, node, address, hardware)
     yield from filtered_vlans(context, node)

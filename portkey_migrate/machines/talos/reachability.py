@@ -8,15 +8,21 @@ from itertools import chain
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.named_addresses import hosts_in
 from portkey_migrate.core.cluster.workloads import TEMPLATES, pod_spec
 from portkey_migrate.core.findings import report
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Node, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, ok, warn
+from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.nodes.placement import is_selected
 from portkey_migrate.inspection.storage.nfs import file_servers
 from portkey_migrate.machines.talos.installation import NAME_A_TIME_SERVER, addresses_of_k3s, installer_hosts, of_each_machine
 from portkey_migrate.systems.k3s import probes
+from portkey_migrate.systems.k3s.hardware import read_static_hosts
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.documents import documents_of, sets_time
@@ -36,7 +42,8 @@ _SERVICE_NAME = re.compile(r"\.svc(\.|$)")
 def machine_reaches_what_talos_needs(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
     """From the node, the gateway and a time server answer, and the DNS server resolves the installer's registry and each file server."""
     machine = _Machine(context, node, address, hardware)
-    for what, probe in (("gateway", machine.try_gateway), ("DNS server", machine.try_names), ("time server", machine.try_time)):
+    tries = {"gateway": machine.try_gateway, "DNS server": machine.try_names, "time server": machine.try_time, "hosts file": machine.try_hosts_file}
+    for what, probe in tries.items():
         try:
             results = [*probe()]
         except probes.CannotTry as reason:
@@ -90,8 +97,11 @@ class _Machine:
         yield from self._try_installer()
         yield from self._try_shares()
         # When it is a machine's turn in an evening, the name server of its old system may have stopped with the apps.
-        if self._context.node is None or self._context.comes_later or not self._context.plan.moves_at_once:
+        if not self._apps_have_stopped():
             yield from self._try_search_domains()
+
+    def _apps_have_stopped(self) -> bool:
+        return self._context.node is not None and not self._context.comes_later and self._context.plan.moves_at_once
 
     def _try_installer(self) -> Iterator[CheckResult]:
         hosts = [] if uses_proxy(self._documents) else installer_hosts(self._node, self._context.plan)
@@ -134,6 +144,22 @@ class _Machine:
                 why = f"{self._name_server} returns an IP address for any name in the search domain {domains[name]}, which would mislead Pods"
                 others = ", ".join(domain for other, domain in domains.items() if other not in caught)
                 yield block(why, self._document("kind: ResolverConfig", f"searchDomains: {{domains: [{others}]}}"))
+
+    def try_hosts_file(self) -> Iterator[CheckResult]:
+        """Runs after `try_names`, which finds the DNS servers that can be asked."""
+        users = {} if self._apps_have_stopped() else _hosts_of_host_network(self._context, self._node.name)
+        if not users:
+            return
+        entries = read_static_hosts(self._read)
+        of_k3s = addresses_of_k3s(self._context)
+        others = {host: address for host, address in entries.items() if address not in of_k3s and not address.startswith(("127.", "0."))}
+        used = {host: address for host, address in others.items() if host in users and not self._resolver.fixed_address(host)}
+        answers = self._resolve([*used]) if used and self._answering_servers else {}
+        lost = grouped((address, host) for host, address in used.items() if host not in answers or address not in answers[host].addresses)
+        for address, hosts in lost.items():
+            apps = listed(sorted({app for host in hosts for app in users[host]}))
+            why = f"the settings of {apps} name {listed(hosts)}, which only the node's /etc/hosts resolves to {address}. Talos does not get that file"
+            yield block(why, self._document("kind: StaticHostConfig", f"name: {address}", f"hostnames: [{', '.join(hosts)}]"))
 
     def try_time(self) -> Iterator[CheckResult]:
         plan = self._context.plan
@@ -199,6 +225,21 @@ def _ends_with_old_system(context: Context, server: str) -> bool:
     """Whether a name server is systemd-resolved, Tailscale or a Service inside K3s. Each answers today, and is copied from a resolv.conf."""
     inside = (value_at(service, "spec.clusterIP") for service in context.list("source", "Service"))
     return ip_address(server).is_loopback or server == _TAILSCALE_RESOLVER or server in inside
+
+
+def _hosts_of_host_network(context: Context, node: str) -> Mapping[str, Sequence[str]]:
+    """The host names in the settings of Pods that get this node's /etc/hosts, each with its apps. Only Pods with `hostNetwork` get that file."""
+    if not any(pod_spec(kind, workload).get("hostNetwork") for kind in TEMPLATES for workload in context.list("source", kind)):
+        return {}
+    assignment = read_assignment(context)
+    own = [found for found in context.list("source", "Node") if found["metadata"]["name"] == node]
+    found = []
+    for name, app in assignment.apps.items():
+        for program in assignment.programs_of(*app.workloads):
+            if program.pods.get("hostNetwork") and any(is_selected({"spec": program.pods}, one) for one in own):
+                aliases = {host.lower() for alias in program.pods.get("hostAliases") or () for host in alias.get("hostnames") or ()}
+                found += [(host, name) for text in program.texts for host in hosts_in(text) if host not in aliases]
+    return grouped(found)
 
 
 def _hosts_of_shares(context: Context) -> list[str]:

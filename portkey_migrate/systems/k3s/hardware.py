@@ -75,6 +75,16 @@ def read_name_servers(read: Read) -> tuple[str, ...]:
     return tuple(server for server in ipv4_addresses(re.findall(r"(?m)^nameserver[ \t]+([^\s#;]+)", text)) if server not in _FORWARDERS)
 
 
+def read_static_hosts(read: Read) -> dict[str, str]:
+    """The IPv4 address of each name in a machine's /etc/hosts, in which the first line counts."""
+    hosts: dict[str, str] = {}
+    for line in read("grep -s '' /etc/hosts || true").lower().splitlines():
+        words = line.partition("#")[0].split()
+        if ipv4_addresses(words[:1]):
+            hosts = dict.fromkeys(words[1:], words[0]) | hosts
+    return hosts
+
+
 def ipv4_addresses(words: Iterable[str]) -> list[str]:
     """The words that are such addresses, each once."""
     found = []
@@ -102,8 +112,8 @@ _OF_PODS = ("/var/lib/kubelet/", "/run/")
 _VIRTUAL_CARD = "veth"
 _ON_CARDS = (VLAN, "macvlan", "ipvlan")
 WIFI = "wifi"
-#: `ip` shows a Wi-Fi card like one with a cable.
-_WIFI_LINE = "ls -d /sys/class/net/*/phy80211 /sys/class/net/*/wireless 2>/dev/null || true"
+#: `ip` shows a Wi-Fi card like one with a cable, and names no driver.
+_CARDS_LINE = "ls -d /sys/class/net/*/phy80211 /sys/class/net/*/wireless /sys/bus/usb/drivers/*/*:*/net/* 2>/dev/null || true"
 TUNNELS = ("wireguard", "tun")
 _OF_CLUSTER = ("flannel", "cilium", "wireguard.cali", "wg-v6.cali")
 
@@ -123,8 +133,11 @@ def read_devices(hosts: Hosts, machine: str) -> Hardware:
         found = parse(text)
     except (ValueError, KeyError, TypeError) as error:
         raise Unreachable(f"the disks and the network of {machine.partition('@')[0]} cannot be read", why=f"lsblk, findmnt or ip: {error}") from None
-    wireless = {PurePosixPath(path).parent.name for path in hosts.output(machine, _WIFI_LINE).splitlines()}
-    return replace(found, links=tuple(replace(link, kind=WIFI) if link.name in wireless else link for link in found.links))
+    paths = hosts.output(machine, _CARDS_LINE)
+    wireless = re.findall(r"(?m)^/sys/class/net/([^/]+)/", paths)
+    drivers = {name: driver for driver, name in re.findall(r"(?m)^/sys/bus/usb/drivers/([^/]+)/[^/]+/net/(.+)", paths)}
+    links = (replace(link, kind=WIFI if link.name in wireless else link.kind, usb_driver=drivers.get(link.name, "")) for link in found.links)
+    return replace(found, links=tuple(links))
 
 
 def service_of(context: Context, machine: str) -> K3sService | None:

@@ -102,6 +102,7 @@ FINDINGS: dict[str, Row] = {
     "token-reviews": Loss("logins with the token of a ServiceAccount, while the two apps run on different clusters", "the other app or store"),
     "other-build": Loss("the image digest, if the node to which a volume moves has another one under the same tag", "image"),
     "older-build": Risk("a different image digest on the node to which a volume or an app returns", "image"),
+    "renamed-claim": Risk("an empty volume after a rollback, if Git has replaced a PVC with one of another name", "PVC"),
     "path-pattern": Loss("the directory name by which a PVC that is created again finds its data, if it goes to another node", "PVC"),
     "pull-without-dns": Risk("a DNS server that pulls its image at each start, if its volume goes to another node", "workload"),
     "node-port-range": Loss("a `hostPort`, or a port of a Service at a node's IP address, that Cilium reserves for node ports", "port"),

@@ -27,6 +27,7 @@ from portkey_migrate.inspection.nodes.waiting import records_of_drains
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves.checks.permissions import APPLY_ROLES, needed_for, not_granted
 from portkey_migrate.moves.recorded.stored_items import from_data
+from portkey_migrate.moves.rollback.renamed_claims import renamed_claims
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _SCALE = ("scale", "--replicas=0")
@@ -46,7 +47,7 @@ def obstacles(context: Context, rows: Sequence[NewRow], *, may_wait: bool) -> It
     yield statefulsets_keep_their_claims(replace(context, rolling_back=True))
     # A rollback waits for no Pod of a CronJob.
     stopped = [member for member in starting_members(inventory_of(context)) if member.kind != "CronJob" and not context.pods(member.ref("source"))]
-    for results in (_other_users(context), *(_start_on_k3s(context, member, may_wait=may_wait) for member in stopped)):
+    for results in (_other_users(context), renamed_claims(context), *(_start_on_k3s(context, member, may_wait=may_wait) for member in stopped)):
         try:
             yield from results
         except MigrateError as error:

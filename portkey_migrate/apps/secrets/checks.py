@@ -32,7 +32,7 @@ def secret_generator_is_quiet(context: Context) -> CheckResult:
     """No Job of `secret-generators` in the plan is running. While its password store is down, it would write new passwords to the clusters."""
     active = [
         f"{job['metadata']['namespace']}/{job['metadata']['name']} on {CLUSTERS[side]}"
-        for side in ("source", "target")
+        for side in (("source", "target") if context.has_target else ("source",))
         for job in context.list(side, "Job")
         if job["metadata"]["name"].startswith(context.names("source").secret_generators) and value_at(job, "status.active")
     ]

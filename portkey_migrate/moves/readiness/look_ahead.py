@@ -13,12 +13,14 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import LOSS, CheckResult, merged, skip, unknown
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.platform.provided import task_for_method
+from portkey_migrate.inspection.workloads.images import has_data
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.machines.k3s.hosts import machine_firmware_fits
 from portkey_migrate.machines.k3s.local_data import WAITS_FOR_APPS
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.readiness.turns import Turn, turns_of_nodes
 from portkey_migrate.moves.readiness.walk import causes_of, refusal, walk
+from portkey_migrate.moves.subjects.entry_checks import run_check
 from portkey_migrate.moves.subjects.subjects import Subjects
 
 ASK_DOCTOR = Fix(to_copy="migrate doctor")
@@ -151,7 +153,21 @@ def _before_common_stop(turn: Turn) -> list[CheckRecord]:
     subjects = turn.subjects
     app = turn.subject
     is_next = subjects.recorded_method(app) and subjects.method(app).outage_task and app.state == subjects.lifecycle(app).prepared
-    return [record for record in walk(replace(turn, is_now=True)) if not record.result.passes] if is_next else []
+    if not is_next:
+        return []
+    now = replace(turn, is_now=True)
+    return [record for record in (*walk(now), *_while_all_run(now)) if not record.result.passes]
+
+
+def _while_all_run(turn: Turn) -> Iterator[CheckRecord]:
+    """The preparation can be days old. These checks are not on the arrow to the stop, because an app can be unready once another one is down."""
+    if any(turn.subjects.reached(f"app/{name}", "quiesced") for name in turn.subjects.plan.apps):
+        return
+    with suppress(Blocked):  # `walk` reports it
+        context = turn.context
+        needs_its_passwords = context.inventory is not None and has_data(context.inventory)
+        for id_ in ("source-is-serving", *(["secret-generator-is-quiet"] if needs_its_passwords else [])):
+            yield run_check(context, turn.subject.id, registry.check_by_id(id_), context.now(), lambda _: None)
 
 
 def _with_causes(record: CheckRecord) -> CheckResult:

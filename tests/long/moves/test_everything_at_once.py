@@ -123,6 +123,17 @@ def test_downtime_does_not_begin_while_a_prepared_app_could_not_stop(tmp_path: P
         assert re.search(r"plan-can-finish: .*notes \(.*prepared: Secret/notes/", said)
 
 
+def test_downtime_does_not_begin_while_a_prepared_app_does_not_run(tmp_path: Path) -> None:
+    with owner_of(tmp_path, shutil.copytree(SOLO, tmp_path / "home"), "solo") as owner:
+        owner.expect(0, "advance app notes -y --confirm solo")
+        owner.patch(K3S, "Deployment", "notes", spec={"replicas": 0})
+        said = owner.expect(3, "advance task begin-downtime -y --confirm solo")
+        assert re.search(r"plan-can-finish: .*notes \(.*switched off after the app was prepared", said)
+        owner.patch(K3S, "Deployment", "notes", spec={"replicas": 1})
+        owner.operator.wait(120)
+        owner.expect(0, "advance task begin-downtime -y --confirm solo")
+
+
 def test_no_app_stops_before_the_operator_has_agreed(tmp_path: Path) -> None:
     """Also on another evening, after everything was rolled back."""
     home = tmp_path / "home"

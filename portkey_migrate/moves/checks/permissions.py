@@ -24,6 +24,7 @@ from portkey_migrate.data.volumes import checks as volumes_checks
 from portkey_migrate.inspection.network.route_addresses import GATEWAY, GATEWAY_CLASS
 from portkey_migrate.inspection.network.routes import GATEWAY_ROUTES
 from portkey_migrate.inspection.nodes.node_liveness import LEASE_NAMESPACE
+from portkey_migrate.inspection.storage import longhorn_settings
 from portkey_migrate.machines.proxmox.checks import missing_privileges, paths_of, privileges_for
 from portkey_migrate.moves.recipes import ownership
 from portkey_migrate.moves.trial.isolation import POLICIES_OF_A_CLUSTER
@@ -109,6 +110,7 @@ def optional_permissions(context: Context) -> list[Permission]:
     roles = ("ClusterRole", "Role") if any("RoleBinding/" in name for name in copied) else ()
     refused = "Talos refuses the copy of a role or binding that grants more than this role has"
     grants = [Permission(verb, "target", kind, without_it=refused) for verb in ("bind", "escalate") for kind in roles]
+    of_longhorn = (longhorn_settings.NODE, longhorn_settings.SETTING) if inventory_of(context).moves_alone and inventory_of(context).volumes else ()
     with_conditions = {ObjectKey.parse(name).kind for name, _ in inventory_of(context).healthy}
     return [
         *(Permission("list", "target", kind, without_it="its conditions are not compared with K3s") for kind in sorted(with_conditions)),
@@ -120,6 +122,7 @@ def optional_permissions(context: Context) -> list[Permission]:
         *grants,
         *(FOR_REFRESH if inventory_of(context).moves_alone else ()),
         *_for_trial(context),
+        *(Permission("list", "target", kind, without_it="a trial does not check the free space of Longhorn") for kind in of_longhorn),
     ]
 
 

@@ -29,7 +29,7 @@ from portkey_migrate.moves.trial.isolation import Isolation, read_isolation
 from portkey_migrate.moves.trial.on_k3s import beside_live_app, cleaned_copy, for_nodes_of_k3s
 from portkey_migrate.moves.trial.pods import AppPod, contained, pods_of, why_not_contained
 from portkey_migrate.moves.trial.verdict import Expected
-from portkey_migrate.moves.trial.volumes import claim_of_copy, spec_of_copy, why_not_copied, why_not_restored
+from portkey_migrate.moves.trial.volumes import claim_of_copy, lack_of_replica_space, spec_of_copy, why_not_copied, why_not_restored
 from portkey_migrate.traffic.answers.asking import Place
 from portkey_migrate.traffic.answers.record import read_answers
 from portkey_migrate.traffic.ip_blocks import describe, read_cuts
@@ -86,12 +86,18 @@ def read_outline(context: Context, namespace: str, limit: int) -> Draft:
     mounted = {(pod.namespace, claim) for pod in originals for claim in claims_of({"spec": pod.spec})}
     volumes = (volume for volume in inventory.volumes if (volume.namespace, volume.claim) in mounted)
     obstacles = {volume: why_not_copied(volume, context) if side == "target" else why_not_restored(volume, limit, context) for volume in volumes}
+    fitting: dict[Volume, Fields] = {}
+    for volume in [volume for volume, obstacle in obstacles.items() if not obstacle]:
+        spec = spec_of_copy(volume, limit, context, side)
+        obstacles[volume] = lack_of_replica_space([*fitting.values(), spec], limit, context, side)
+        if not obstacles[volume]:
+            fitting[volume] = spec
     claims = {volume: "" if obstacle else claim_of_copy(volume.namespace, volume.claim, namespace, side) for volume, obstacle in obstacles.items()}
     pods = [contained(pod, {volume.claim: claim for volume, claim in claims.items() if volume.namespace == pod.namespace}) for pod in originals]
     settings = _settings(context, side, pods)
     services = _services(context, pods)
     _refuse_equal_names([*(ObjectKey("Pod", pod.namespace, pod.name) for pod in pods), *settings, *services])
-    specs = {claim: spec_of_copy(volume, limit, context, side) for volume, claim in claims.items() if claim}
+    specs = {claims[volume]: spec for volume, spec in fitting.items()}
     return Draft(
         namespace,
         read_isolation(context, side),

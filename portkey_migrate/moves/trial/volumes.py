@@ -1,6 +1,6 @@
 """The throwaway copies of a trial: which volumes get one, their claims, and the steps that fill and delete them."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import field
 from typing import Any
 
@@ -18,6 +18,9 @@ from portkey_migrate.data.copy.early_start import StartCopy
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, TRIAL, Job, exports_of
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
+from portkey_migrate.inspection.network.route_addresses import readable
+from portkey_migrate.inspection.storage import longhorn_settings
+from portkey_migrate.inspection.storage.longhorn import DRIVER
 from portkey_migrate.moves.trial.waits import TO_END, unless_never_ended
 from portkey_migrate.systems.kube.quantities import value_of
 from portkey_migrate.traffic.relays.policies import COPY_POLICY
@@ -28,6 +31,7 @@ STARTS_EMPTY = "starts_empty"
 #: A value of a result: by throwaway claim, the node of its receiver.
 FILLED_ON = "filled_on"
 SMALLER_COPY = "With a smaller `--copy-up-to`, `migrate try` leaves the volume empty"
+_LEFT_FREE = 0.2  # of a disk, as in `reserve.py`
 
 
 def restore_job(namespace: str, claim: str, trial: str) -> Job:
@@ -94,6 +98,22 @@ def spec_of_copy(volume: Volume, limit: int, context: Context, side: Side) -> di
         "accessModes": ["ReadWriteMany" if is_shared else "ReadWriteOnce"],
         "resources": {"requests": {"storage": str(int(size))}},
     }
+
+
+def lack_of_replica_space(specs: Sequence[Mapping[str, Any]], limit: int, context: Context, side: Side) -> str:
+    """Why Longhorn should not get the last of these claims beside the others; "" if it can. No Pod of a trial sees the disk of each replica."""
+    classes = {found["metadata"]["name"] for found in context.list(side, "StorageClass") if found.get("provisioner") == DRIVER}
+    sizes = [min(int(value_at(spec, "resources.requests.storage")), limit) for spec in specs if spec["storageClassName"] in classes]
+    if specs[-1]["storageClassName"] not in classes:
+        return ""
+    settings = longhorn_settings.DEFAULTS | longhorn_settings.in_objects(readable(context, side, longhorn_settings.SETTING) or ())
+    kept_free = longhorn_settings.share(settings, longhorn_settings.KEPT_FREE)
+    for node in readable(context, side, longhorn_settings.NODE) or ():
+        for disk in longhorn_settings.layout_in(node).disks:
+            free = disk.size - disk.used
+            if disk.is_schedulable and free > kept_free * disk.size and free - sum(sizes) < _LEFT_FREE * disk.size:
+                return f"a Longhorn replica of it could leave node {node['metadata']['name']} less than {_LEFT_FREE:.0%} of {disk.path}"
+    return ""
 
 
 class CopyForTrial(CopyVolume):

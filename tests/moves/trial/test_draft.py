@@ -158,6 +158,21 @@ def test_copy_gets_no_class_that_could_give_it_a_real_volume(on_talos):
         draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_talos=[on_talos], volumes=(DATA,))
 
 
+@pytest.mark.parametrize(("free", "copied"), [(9, ["data", "more"]), (3.5, ["data"]), (2.8, []), (2.1, ["data", "more"])])
+def test_copy_is_left_out_if_a_longhorn_replica_could_fill_its_disk(free, copied):
+    """Longhorn gives no replica to a disk of which less than a quarter is free."""
+    disks = {"disk": {"path": "/var/lib/longhorn", "allowScheduling": True}}
+    status = {"diskStatus": {"disk": {"storageMaximum": 10 * GIB, "storageAvailable": int(free * GIB)}}}
+    longhorn = [
+        manifest("StorageClass//local", annotations=DEFAULT, provisioner="driver.longhorn.io"),
+        manifest("Node.longhorn.io/longhorn-system/cellar", {"disks": disks}, status=status),
+    ]
+    app = workload("Deployment/wiki/wiki", claims=["data", "more"])
+    draft = draft_of(app, on_talos=longhorn, volumes=(DATA, replace(DATA, claim="more")))
+    assert [copy.volume.claim for copy in draft.copies] == copied
+    assert sum("node cellar" in text for text in draft.empty) == 2 - len(copied)
+
+
 def test_policy_of_the_cluster_may_allow_only_dns():
     def allowing(port):
         return [manifest(f"{POLICIES_OF_A_CLUSTER[0]}//all", {"endpointSelector": {}, "egress": [{"toPorts": [{"ports": [{"port": port}]}]}]})]

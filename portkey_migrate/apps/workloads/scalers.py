@@ -1,9 +1,10 @@
 """Ends the pause that a ScaledObject of KEDA has got for a move (facts/kubernetes#scalers)."""
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.systems.kube import kube_of
 
 SCALED_OBJECT = "ScaledObject.keda.sh"
 PAUSED = "autoscaling.keda.sh/paused"
@@ -32,9 +33,27 @@ class ResumeScaler(Step):
         return {f"metadata.annotations.{escape_key(name)}": None for name in (PAUSED, FOR_THE_MOVE)}
 
 
+class ResumeScalerOnK3s(ResumeScaler):
+    """Lets KEDA scale the app on K3s at the end of a rollback. A role that may not change the ScaledObject must not stop that."""
+
+    kind = "resume-scaler-on-k3s"
+    name_format = "resume-scaler:source/{namespace}/{scaler}"
+    on_rollback = OnRollback.NOTHING
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", SCALED_OBJECT, self.namespace, self.scaler)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        fields = super().desired(observed, context)
+        if fields and not kube_of(context, "source").can_i(verb="patch", kind=SCALED_OBJECT, namespace=self.namespace)["allowed"]:
+            return {}
+        return fields
+
+
 def scaled_objects(inventory: AppInventory) -> list[ObjectKey]:
     return [key for key in map(ObjectKey.parse, inventory.owned) if key.kind == SCALED_OBJECT]
 
 
-def resume_scalers(inventory: AppInventory) -> list[ResumeScaler]:
-    return [ResumeScaler(key.namespace, key.name) for key in scaled_objects(inventory)]
+def resume_scalers(inventory: AppInventory, side: Side = "target") -> list[ResumeScaler]:
+    step = ResumeScaler if side == "target" else ResumeScalerOnK3s
+    return [step(key.namespace, key.name) for key in scaled_objects(inventory)]

@@ -201,6 +201,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *ownership.return_on_k3s(inventory),
             *undo(source.gitops.pause(inventory)),
             *ownership.return_deployers_on_k3s(inventory),
+            *resume_scalers(inventory, "source"),
             *volumes.end_exports(inventory, "last"),
         ],
         "planned": [

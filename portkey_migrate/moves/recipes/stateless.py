@@ -103,6 +103,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *ownership.return_on_k3s(inventory),
             *undo(source.gitops.pause(inventory)),
             *ownership.return_deployers_on_k3s(inventory),
+            *resume_scalers(inventory, "source"),
             *arrival.remove_placeholders_of_commit(inventory),
             *arrival.say_where_names_lead(inventory),
         ],

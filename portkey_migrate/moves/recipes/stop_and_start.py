@@ -233,6 +233,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(source.gitops.pause(inventory)),
             *ownership.return_deployers_on_k3s(inventory),
             *traffic.after_downtime("source"),
+            *resume_scalers(inventory, "source"),
             *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
             *volumes.end_copies(inventory, "last", sender="target"),
             *arrival.remove_placeholders(inventory, "again"),

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.world("fork")
 KIND = "ConfigMap"
 
 
-def test_move_ends_the_pause_on_talos_and_its_rollback_restores_it(tmp_path, monkeypatch):
+def test_move_and_rollback_end_the_pause_only_where_the_app_runs(tmp_path, monkeypatch):
     monkeypatch.setattr(scalers, "SCALED_OBJECT", KIND)
     with owner_of(tmp_path, attic_with_a_copy(tmp_path)) as owner:
         metadata = {"name": "scaler", "namespace": "notes", "annotations": {PAUSED: "true", FOR_THE_MOVE: "true"}}
@@ -22,3 +22,4 @@ def test_move_ends_the_pause_on_talos_and_its_rollback_restores_it(tmp_path, mon
 
         owner.expect(0, "rollback app notes -y")
         assert PAUSED in owner.get(TALOS, KIND, "scaler")["metadata"]["annotations"]
+        assert PAUSED not in owner.get(K3S, KIND, "scaler")["metadata"].get("annotations", {})

@@ -134,7 +134,7 @@ _STEPS = (
     ("", "", "host-path-policy host-path-binding digest-policy digest-binding"),
     ("", "", "record-managers return-fields return-carried-fields return-gateway-definition platform-definition-fields"),
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images pin-images-again restore-strategy local-images own-images"),
-    ("", "", "select-usb-node resume-scaler"),
+    ("", "", "select-usb-node resume-scaler resume-scaler-on-k3s"),
     ("", "", "udp-service udp-slice switch-udp-endpoint divert-udp restore-udp allow-sharing share-address"),
     ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports external-ips take-service-address"),
     ("", "", "start-copy keep-sender dismiss-copy end-copy end-receiver end-pull end-placeholder end-tag-pull end-export"),

@@ -79,6 +79,8 @@ def test_scaled_app_moves_and_returns(case):
         case.migrate("rollback app jobs -y")
     assert case.served_by("http://jobs.home.arpa/") == "attic"
     assert "keda.sh/paused" in case.target.kubectl(*annotations.split())
+    assert "keda.sh/paused" not in case.source.kubectl(*annotations.split())
+    case.source.kubectl(*pause.split())
     assert case.blocking_checks("app jobs") == ["scalers-are-paused"]
     assert stop in case.migrate("advance app jobs -y", status=3)
     case.target.kubectl(*stop.split())

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.pods.placeholder_pods import NODES_WITH_IMAGES, RECORDED_BY, nodes_with_images
-from portkey_migrate.apps.workloads.newer_builds import DIGESTS, is_deployed_by_gitops, newer_builds, what_stays
+from portkey_migrate.apps.workloads.newer_builds import DIGESTS, OPERATED_DIGESTS, is_deployed_by_gitops, kept_builds, newer_builds, what_stays
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.local_images import own_template, replacements
@@ -154,8 +154,10 @@ def starts_need_no_registry(context: Context) -> CheckResult:
     pulling = []
     for member in inventory_of(context).members:
         pods = context.pods(member.ref("source"))
+        key = str(ObjectKey(member.kind, member.namespace, member.name))
+        if member.kind not in BUILT_IN and (builds := kept_builds(pods)):
+            values.setdefault(OPERATED_DIGESTS, {})[key] = builds
         if member.kind in OWNERS:
-            key = str(ObjectKey(member.kind, member.namespace, member.name))
             values[DIGESTS][key] = running_tags(context, member.ref("source"))
             values[NODES_WITH_IMAGES][key] = nodes_of(pods)
         elif member.kind not in BUILT_IN and any(map(_always_pulls, pods)):

@@ -35,6 +35,7 @@ from portkey_migrate.inspection.workloads.images import digest, digests_of, has_
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 DIGESTS = "digests"  # a value of a result: by workload, what `running_tags` has returned
+OPERATED_DIGESTS = "operated_digests"  # the same for the Pods of operators, which are not pinned
 _TAG = "pulled_tag"  # a value of the result of `PullTag`
 _DIGEST = re.compile(r"sha\d+:\w+")
 
@@ -243,6 +244,31 @@ def forecast(context: Context, build: NewerBuild) -> str:
     if pulls_of_tags(context, [build]):
         sentences.append("The K3s nodes pull that tag again.")
     return " ".join(sentences)
+
+
+def older_builds_of_operators(context: Context) -> list[str]:
+    """A warning for each image of an operator's Pods of which K3s would start an older build. Only the owner knows the field that names it."""
+    recorded = _before_the_move(context, OPERATED_DIGESTS)
+    if not recorded or "target" not in context.identity or not has_data(inventory_of(context)):
+        return []
+    warnings = []
+    try:
+        for name, ran in recorded.items():
+            key = ObjectKey.parse(name)
+            for image, found in digests_of(context.pods(key.ref("target"))).items():
+                if ran.get(image, found) != found and found not in str(value_at(context.get(key.ref("source")).object, "spec")):
+                    what = f"{key.kind} {key.name} runs a newer image for {image} on Talos than K3s ran"
+                    warnings.append(f"Warning: {what}. Before you go on, give it the image `{image}@{found}` on K3s")
+    except Unreachable as error:
+        if error.is_outage:  # a missing permission must not stop a rollback
+            raise
+    return warnings
+
+
+def kept_builds(pods: Sequence[Spec]) -> dict[str, str]:
+    """Image → the digest that these Pods run, and that their nodes would start again without a pull."""
+    kept = {container["image"] for pod in pods for container in containers_of(pod["spec"]) if keeps_old_build(container)}
+    return {image: found for image, found in digests_of(pods).items() if image in kept and not digest(image)}
 
 
 def what_stays(context: Context, workload: ObjectKey) -> str:

@@ -8,7 +8,7 @@ from datetime import datetime
 from portkey_migrate.apps.gitops.platforms import clusters_of
 from portkey_migrate.apps.objects.carrying import KeepSetting
 from portkey_migrate.apps.objects.ownership import ReturnCarriedFields
-from portkey_migrate.apps.workloads.newer_builds import NewerBuild, forecast, is_unprotected, newer_builds, pulls_of_tags
+from portkey_migrate.apps.workloads.newer_builds import NewerBuild, forecast, is_unprotected, newer_builds, older_builds_of_operators, pulls_of_tags
 from portkey_migrate.apps.workloads.placeholders import EndPlaceholder
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import identifying_fields
@@ -40,6 +40,7 @@ class ChangedApp:
         self._deletes = self.to_state == self.life.first
         self._found: list[Difference] | None = None
         self._builds: list[NewerBuild] = []
+        self._of_operators: list[str] = []
         self._pulls: list[Step] = []
 
     def warning(self, carried: Sequence[str] | None = None) -> str:
@@ -84,7 +85,11 @@ class ChangedApp:
         self._pulls = pulls_of_tags(context, builds)
         for build in new:
             self.say({"event": "note", "text": forecast(context, build)})
-        is_at_risk = any(is_unprotected(context, build) for build in new)
+        of_operators = [text for text in older_builds_of_operators(context) if text not in self._of_operators]
+        self._of_operators += of_operators
+        for text in of_operators:
+            self.say({"event": "note", "text": text})
+        is_at_risk = bool(of_operators) or any(is_unprotected(context, build) for build in new)
         return "Warning: without the digest above, K3s runs an older image on the newer data." if is_at_risk else ""
 
     def _with_pulls(self, rows: Sequence[NewRow]) -> list[NewRow]:

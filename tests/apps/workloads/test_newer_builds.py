@@ -5,7 +5,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.apps.workloads.newer_builds import PullTag, forecast, is_unprotected, newer_builds, pulls_of_tags, what_stays
+from portkey_migrate.apps.workloads.local_starts import starts_need_no_registry
+from portkey_migrate.apps.workloads.newer_builds import (
+    PullTag,
+    forecast,
+    is_unprotected,
+    newer_builds,
+    older_builds_of_operators,
+    pulls_of_tags,
+    what_stays,
+)
 from portkey_migrate.core.cluster.local_images import local_template, own_template, replacements
 from portkey_migrate.core.model import AppInventory, Change, Member, Volume
 from portkey_migrate.core.model.changes import ObjectKey
@@ -127,3 +136,20 @@ def test_failed_pull_stops_a_rollback_while_talos_serves_unless_the_digest_stays
     if verdict == "block":
         assert f"commit `image: {TAG}@{NEW}`" in result.fix
         assert step.verify(change, replace(context, plan=accepting(context.plan, result.fixes[-1].to_copy))).verdict == "warn"
+
+
+@pytest.mark.parametrize(
+    ("runs", "policy", "on_k3s", "warns"),
+    [(NEW, "IfNotPresent", TAG, True), (OLD, "IfNotPresent", TAG, False), (NEW, "Always", TAG, False), (NEW, "IfNotPresent", f"{TAG}@{NEW}", False)],
+    ids=["newer", "same-build", "always-pulls", "after-the-remedy"],
+)
+def test_rollback_names_the_newer_build_that_an_operator_runs_on_talos(runs, policy, on_k3s, warns):
+    context = moved()
+    context.inventory = replace(context.inventory, members=(Member("Wiki.example.org", "wiki", 1, "wiki"),))
+    for side, build in (("source", OLD), ("target", runs)):
+        owner = manifest("Wiki.example.org/wiki/wiki", {"image": on_k3s if side == "source" else TAG})
+        status = {"containerStatuses": [{"name": "main", "imageID": f"wiki@{build}"}]}
+        context.systems[side].put(owner)
+        context.systems[side].put(manifest("Pod/wiki/wiki-0", pods_with(TAG, policy), owner=owner, status=status))
+    context.results = {"starts-need-no-registry": starts_need_no_registry(context)}
+    assert [f"`{TAG}@{NEW}`" in text for text in older_builds_of_operators(context)] == [True] * warns

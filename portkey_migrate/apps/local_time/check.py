@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import LAST_RUN, pod_spec
 from portkey_migrate.core.findings import report
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import BY_POLICY
 from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, worst_of
@@ -36,7 +36,7 @@ def local_time_is_kept(context: Context) -> CheckResult:
     """CronJobs, and Pods that mount the time zone of their node, have the same local time on Talos as on K3s."""
     inventory = inventory_of(context)
     if inventory.installed:
-        return skip("Talos has its own manifests for the app", cluster="source")
+        return worst_of(_of_installed_app(context), skip("Talos has its own manifests for the app", cluster="source"))
     results: list[CheckResult] = []
     for member in inventory.members:
         key = ObjectKey(member.kind, member.namespace, member.name)
@@ -52,6 +52,20 @@ def local_time_is_kept(context: Context) -> CheckResult:
         for warning in (found for found in results if found.verdict == "warn"):
             result = result.changed(fix=[*warning.fixes, *result.fixes])
     return result.changed(values={**result.values, "cluster": "source"})
+
+
+def _of_installed_app(context: Context) -> Iterator[CheckResult]:
+    """The CronJobs that follow the zone of the server on both clusters, with one schedule. Another schedule is the owner's choice."""
+    inventory = inventory_of(context)
+    zone = context.plan.source.timezone or inventory.timezone
+    for member in inventory.members if zone and not is_utc(zone) and context.can_ask_talos else ():
+        key = ObjectKey(member.kind, member.namespace, member.name)
+        found = [context.get(key.ref(side)).object for side in CLUSTERS] if key.kind == "CronJob" else []
+        schedules = [cron_job["spec"]["schedule"].strip() for cron_job in found if cron_job and follows_the_server(key.kind, cron_job)]
+        if len(schedules) == len(CLUSTERS) and len(set(schedules)) == 1 and not _IN_EACH_HOUR.fullmatch(schedules[0]):
+            what = f"CronJob {key.name} would follow UTC on Talos instead of {zone}, which can also repeat or skip one run"
+            fix = set_time_zone(key, zone, "in its manifest for Talos")
+            yield report(context, _LOSS, [f"{key.namespace}/{key.name}"], what, fix, cluster="target")
 
 
 def _definition(context: Context, key: ObjectKey) -> Spec | None:

@@ -158,3 +158,14 @@ def test_owner_learns_all_that_the_manifest_of_a_cron_job_lacks():
     inventory = home.inventory()
     moved = TwoClusters([found], [cron_job(timeZone=BERLIN)])
     assert [name for _, name in added_for_the_zone(inventory, moved.context(inventory))] == ["wiki/wiki-cronjob-local-time", "wiki/wiki"]
+
+
+@pytest.mark.parametrize(
+    ("on_talos", "zone", "passes"),
+    [(cron_job(), BERLIN, False), (cron_job(timeZone=BERLIN), BERLIN, True), (cron_job("0 2 * * *"), BERLIN, True), (cron_job(), "Etc/UTC", True)],
+)
+def test_cron_job_of_an_installed_app_needs_the_zone_in_its_own_manifest(on_talos, zone, passes):
+    home = home_with(cron_job(), zone)
+    inventory = replace(home.inventory(), installed=True)
+    home.systems["target"].put(on_talos)
+    assert check_by_id(CHECK).run(home.context(inventory)).passes == passes

@@ -13,8 +13,10 @@ from tests.support.accepting import accepting
 from tests.support.backups import (
     longhorn_backup,
     longhorn_job,
+    longhorn_target,
     longhorn_volume,
     velero_backup,
+    velero_location,
     velero_schedule,
     velero_upload,
     with_longhorn,
@@ -37,12 +39,12 @@ def backup_job(last_success, claim_name="data"):
     return manifest("CronJob/notes/backup", {"schedule": "@daily", "jobTemplate": {"spec": {"template": {"spec": pods}}}}, status=status)
 
 
-def checked(objects, *, lines=(), hidden=(), volumes=(), zone="UTC", volume_type="local"):
-    context = context_of(objects)
+def checked(objects, *, lines=(), hidden=(), volumes=(), zone="UTC", volume_type="local", backups=(), on_talos=()):
+    context = context_of(objects, on_talos)
     context.list("target", "StorageClass")[0]["metadata"]["annotations"]["defaultVolumeType"] = volume_type
     context.clock = SimpleNamespace(now=lambda: datetime.fromisoformat("2026-12-10T12:00:00Z"))
     context.plan = replace(accepting(context.plan, *lines), timezone=zone)
-    context.inventory = replace(context.inventory, backups=(), volumes=(*context.inventory.volumes, *volumes))
+    context.inventory = replace(context.inventory, backups=backups, volumes=(*context.inventory.volumes, *volumes))
     context.systems["source"].kubectl = lambda: ("kubectl", "--context", "attic")
     context.systems["source"].hidden = set(hidden)
     return backup_is_fresh(context)
@@ -142,3 +144,36 @@ def test_init_does_not_count_a_share_beside_a_saved_volume():
     home = home_with_objects([*with_longhorn(TODAY), *share, workload("Deployment/notes/notes", claims=["data", "films"])])
     assert [claim.way for claim in home.apps[0].claims if not claim.backed_up] == ["remount"]
     assert not any("No backup was found" in sentence for sentence in warnings(home))
+
+
+ATTIC = manifest("Node//attic", status={"addresses": [{"type": "InternalIP", "address": "192.0.2.1"}]})
+MINIO = manifest("Service/store/minio", {"selector": {"app": "minio"}})
+VOLSYNC = manifest("ReplicationSource/notes/notes", {"sourcePVC": "data", "restic": {"repository": "keys"}}, status={"lastSyncTime": TODAY})
+
+
+def secret_with_minio(namespace, key):
+    return manifest(f"Secret/{namespace}/keys") | {"mentions": {key: "minio.store.svc"}}
+
+
+@pytest.mark.parametrize(
+    ("objects", "is_on_k3s"),
+    [
+        ([*with_longhorn(TODAY), longhorn_target("nfs://192.0.2.1:/saved")], True),
+        ([*with_longhorn(TODAY), longhorn_target("cifs://attic.lan/saved")], True),
+        ([*with_longhorn(TODAY), longhorn_target("nfs://192.0.2.10:/saved")], False),
+        ([*with_longhorn(TODAY), longhorn_target("s3://attic@attic/")], False),
+        ([*with_longhorn(TODAY), longhorn_target("s3://a@b/", credentialSecret="keys"), secret_with_minio("longhorn-system", "AWS_ENDPOINTS")], True),
+        ([*with_velero(TODAY), velero_location("http://minio.store.svc:9000")], True),
+        ([*with_velero(TODAY), velero_location("https://s3.example.com")], False),
+        ([VOLSYNC, secret_with_minio("notes", "RESTIC_REPOSITORY")], True),
+        ([VOLSYNC, secret_with_minio("notes", "HTTPS_PROXY")], False),
+    ],
+)
+def test_backup_that_k3s_stores_gets_a_warning(objects, is_on_k3s):
+    result = checked([ATTIC, MINIO, *objects], backups=("notes/notes",) if VOLSYNC in objects else ())
+    assert (result.verdict, "stored on the K3s node attic" in result.message) == ("warn" if is_on_k3s else "ok", is_on_k3s)
+
+
+def test_server_that_can_have_moved_to_talos_gets_no_warning():
+    objects = [ATTIC, MINIO, *with_velero(TODAY), velero_location("http://minio.store.svc:9000")]
+    assert checked(objects, on_talos=[manifest("Node//cellar"), MINIO]).verdict == "ok"

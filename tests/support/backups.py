@@ -47,3 +47,11 @@ def velero_upload(time, backup="last", uid="data", kind="PodVolumeBackup", **sta
 
 def with_velero(time, **upload):
     return [*map(stored, claim("notes", "data")), velero_schedule(), velero_backup(time), velero_upload(time, **upload)]
+
+
+def longhorn_target(url, **spec):
+    return manifest("BackupTarget.longhorn.io/longhorn-system/default", {"backupTargetURL": url, **spec})
+
+
+def velero_location(url):
+    return manifest("BackupStorageLocation.velero.io/velero/default", {"config": {"s3Url": url}})

@@ -6,6 +6,7 @@ from operator import attrgetter
 from typing import Any
 
 from portkey_migrate.apps.patch_commands import kubectl_lines
+from portkey_migrate.apps.volsync import SECRET_FIELD
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_finished
@@ -21,6 +22,7 @@ from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import HOUR, MINUTE, listed, shell_line
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage
+from portkey_migrate.data.backup_tools.servers import in_secret, nodes_behind
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL, ONLY_READ, coverage_by_claim, tools_by_claim, unread_kinds
 from portkey_migrate.data.backup_tools.volsync import coverage_by, scheduled_coverage_by
 from portkey_migrate.data.backups import of_each_backup
@@ -33,6 +35,7 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 BACKED_UP = "backed_up"
 _NONE_FOUND = f"no backup by {ANY_TOOL} was found"
 _BACK_UP = FileEdit("back up its data, because a move does not replace a backup: docs/reference/volumes.md#backups")
+_STORE_ELSEWHERE = "make a backup on a server outside K3s, because a failed or converted node takes this one with it"
 
 
 @check(
@@ -111,7 +114,9 @@ def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
     if coverage.last is None:
         return block(f"no backup has finished yet{_failing(coverage)}", fix, **values)
     if coverage.is_fresh(context.now()):
-        return ok(f"VolSync's last backup is {values['value']} old (limit {values['threshold']})", **values)
+        secret = value_at(source, SECRET_FIELD)
+        servers = in_secret(read_cluster(context, "source"), ref.namespace, secret, "RESTIC_REPOSITORY") if secret else ()
+        return _judge_server(context, servers, f"VolSync's last backup is {values['value']} old (limit {values['threshold']})", values)
     what = f"the newest backup is {values['value']} old (limit {values['threshold']}, schedule {values['schedule'] or 'none'}){_failing(coverage)}"
     return report(context, "volsync-backup", [coverage.claim], what, fix, **values)
 
@@ -148,7 +153,7 @@ def _judge(context: Context, coverage: Coverage) -> CheckResult:
     else:
         what = f"{coverage.tool}'s last backup of {coverage.claim} is {values['value']} old (limit {values['threshold']})"
     if coverage.is_fresh(context.now(), zone):
-        return ok(what, **values)
+        return _judge_server(context, coverage.servers, what, values)
     what += _failing(coverage) + (f": {hide(coverage.problem)}" if coverage.problem else "")
     if not coverage.command:
         return warn(what, _BACK_UP, **values)
@@ -159,6 +164,15 @@ def _judge(context: Context, coverage: Coverage) -> CheckResult:
     if coverage.is_overdue(context.now(), zone):
         return report(context, "backup", [coverage.claim], what, fix, **values)
     return warn(what, fix, **values)
+
+
+def _judge_server(context: Context, servers: Sequence[str], what: str, values: Mapping[str, Any]) -> CheckResult:
+    """The result for a fresh backup. One that K3s stores gets a warning, like a volume without a backup."""
+    nodes = sorted(nodes_behind(servers, read_cluster(context, "source"))) if servers else []
+    # If Talos has that Service too, its app can have moved.
+    if nodes and not (context.has_target and nodes_behind(servers, read_cluster(context, "target"))):
+        return warn(f"{what}, but it is stored on the K3s node {listed(nodes)}", _STORE_ELSEWHERE, **values)
+    return ok(what, **values)
 
 
 def _failing(coverage: Coverage) -> str:

@@ -35,6 +35,7 @@ class Coverage:
     problem: str = ""  # why there is no newer one
     command: BackupCommand | None = None
     failing_job: str = ""  # the kind and name of what should have made a newer one
+    servers: tuple[str, ...] = ()  # the host names or IP addresses at which it is stored, as far as objects show them
 
     def limit(self, now: datetime, zone: str = "") -> timedelta:
         """The age at which two runs were missed. `zone`: that of the home. No object says whether a schedule means it, or UTC."""

@@ -1,6 +1,7 @@
 """The backups of Longhorn's volumes (facts/longhorn#backups, facts/longhorn#recurring-jobs). A snapshot is none: it stays in the replicas."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import count
 
 from portkey_migrate.core.cluster.conditions import condition_of
@@ -10,6 +11,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage, Tool, time_at
+from portkey_migrate.data.backup_tools.servers import in_secret, in_url
 from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.storage.longhorn import DRIVER
@@ -48,7 +50,18 @@ def _coverage(cluster: ClusterObjects) -> Iterator[Coverage]:
     for claim in cluster.list(CLAIM):
         csi = value_at(cluster.get(ObjectKey("PersistentVolume", "", value_at(claim, "spec.volumeName"))), "spec.csi") or {}
         if csi.get("driver") == DRIVER and (volume := volumes.get(csi.get("volumeHandle", ""))):
-            yield _of_volume(name_of(claim), volume, backups.get(csi["volumeHandle"], ()), cluster)
+            coverage = _of_volume(name_of(claim), volume, backups.get(csi["volumeHandle"], ()), cluster)
+            yield replace(coverage, servers=_servers(volume, cluster))
+
+
+def _target_of(volume: Object, cluster: ClusterObjects) -> Object | None:
+    return cluster.get(ObjectKey(_TARGET, ObjectMeta(volume).namespace, value_at(volume, "spec.backupTargetName") or "default"))
+
+
+def _servers(volume: Object, cluster: ClusterObjects) -> tuple[str, ...]:
+    target = _target_of(volume, cluster)
+    secret = value_at(target, "spec.credentialSecret") or ""
+    return in_url(value_at(target, "spec.backupTargetURL")) or in_secret(cluster, ObjectMeta(volume).namespace, secret, "AWS_ENDPOINTS")
 
 
 def _of_volume(claim: str, volume: Object, backups: Sequence[Object], cluster: ClusterObjects) -> Coverage:
@@ -84,8 +97,7 @@ def _backs_up(job: Object, volume: Object) -> bool:
 
 
 def _problem(volume: Object, backups: Sequence[Object], cluster: ClusterObjects) -> str:
-    target = cluster.get(ObjectKey(_TARGET, ObjectMeta(volume).namespace, value_at(volume, "spec.backupTargetName") or "default"))
-    if (unavailable := condition_of(target, "Unavailable")).get("status") == "True":
+    if (unavailable := condition_of(_target_of(volume, cluster), "Unavailable")).get("status") == "True":
         return f"the backup target is unavailable: {unavailable.get('message')}"
     return str(value_at(max(backups, key=_created, default=None), "status.error") or "")
 

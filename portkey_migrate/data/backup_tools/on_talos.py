@@ -16,9 +16,10 @@ from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.backup_tools.check import BACKED_UP, backup_is_fresh, command_lines
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage
+from portkey_migrate.data.backup_tools.servers import nodes_behind
 from portkey_migrate.data.backup_tools.tools import coverage_by_claim, tools_by_claim, unread_kinds
 from portkey_migrate.data.backup_tools.volsync import coverage_by
-from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, read_cluster
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, ObjectMeta, read_cluster
 from portkey_migrate.systems.kube.clients import KUBECTL, VELERO_CLI
 
 
@@ -47,7 +48,7 @@ class BackupsOnTalos:
         self._by_claim = coverage_by_claim(self._talos)
 
     def is_current(self, volume: MovedVolume) -> bool:
-        return any(coverage.is_fresh(self.context.now(), self.context.plan.timezone) for coverage in self._coverages(volume))
+        return any(not self._converted_servers(coverage) for coverage in self._fresh(volume))
 
     def claims_on_talos(self, volume: MovedVolume) -> list[str]:
         if not volume.database:
@@ -66,10 +67,25 @@ class BackupsOnTalos:
                 refusal = unknown(what, "apply the roles that `migrate roles` prints")
                 yield judged(self.context.plan, [Finding(subject, "backup-on-talos", volume.claim)], refusal)
                 continue
+            if nodes := sorted({node for coverage in self._fresh(volume) for node in self._converted_servers(coverage)}):
+                what = f"the backup of {volume.claim} on Talos is stored on the K3s node {listed(nodes)}, which the plan converts"
+                fix = "give the backups on Talos a server outside K3s, and make a backup there"
+                yield report(self.context, "backup-on-talos", [volume.claim], what, fix, subject=subject)
+                continue
             problems = dict.fromkeys(hide(coverage.problem) for coverage in self._coverages(volume) if coverage.problem)
             what = f"{volume.claim} had a backup by {tool} on K3s, and has no current one on Talos"
             what += f" ({listed([*problems])})" if problems else ""
             yield report(self.context, "backup-on-talos", [volume.claim], what, self._remedy(volume, tool), subject=subject)
+
+    def _fresh(self, volume: MovedVolume) -> Iterator[Coverage]:
+        return (coverage for coverage in self._coverages(volume) if coverage.is_fresh(self.context.now(), self.context.plan.timezone))
+
+    def _converted_servers(self, coverage: Coverage) -> frozenset[str]:
+        """The K3s nodes that store a backup, and are still to be converted. A Service on K3s is no evidence, because its app can have moved."""
+        if not coverage.servers or self.context.node is None:
+            return frozenset()
+        nodes = ClusterObjects.from_manifests({"apiVersion": "v1", "kind": "Node", **node} for node in self.context.list("source", "Node"))
+        return nodes_behind(coverage.servers, nodes) & self.context.plan.k3s_machines
 
     def _coverages(self, volume: MovedVolume) -> Sequence[Coverage]:
         return [*self._by_claim.get(claim, ()) for claim in self.claims_on_talos(volume)]

@@ -1,6 +1,7 @@
 """The backups of Velero that have the files of a claim. A Backup alone can have only objects (facts/velero#data-of-a-claim)."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from fnmatch import fnmatchcase
 from itertools import chain
 from typing import NamedTuple
@@ -8,12 +9,15 @@ from typing import NamedTuple
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage, Tool, time_at
+from portkey_migrate.data.backup_tools.servers import in_url
 from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, ObjectMeta
 from portkey_migrate.systems.kube.clients import VELERO_CLI
 
 _BACKUP = "Backup.velero.io"
 _SCHEDULE = "Schedule.velero.io"
+_LOCATION = "BackupStorageLocation.velero.io"
 _UPLOADS = ("PodVolumeBackup.velero.io", "DataUpload.velero.io")
 
 
@@ -61,7 +65,18 @@ def _coverage(cluster: ClusterObjects) -> Iterator[Coverage]:
     runs = _runs(cluster)
     schedules = [schedule for schedule in cluster.list(_SCHEDULE) if not value_at(schedule, "spec.paused")]
     for claim in cluster.list(CLAIM) if runs else ():
-        yield _of_claim(claim, runs, schedules)
+        yield replace(_of_claim(claim, runs, schedules), servers=_servers(claim, runs, cluster))
+
+
+def _servers(claim: Object, runs: Sequence[_Run], cluster: ClusterObjects) -> tuple[str, ...]:
+    """The server of the last upload of each Schedule; none if these are in several locations."""
+    newest = {ObjectMeta(run.backup).labels.get("velero.io/schedule-name"): saved[-1] for run in runs if (saved := run.saved(_uid(claim)))}
+    keys = {ObjectKey(_LOCATION, ObjectMeta(upload).namespace, value_at(upload, "spec.backupStorageLocation")) for upload in newest.values()}
+    return in_url(value_at(cluster.get(keys.pop()), "spec.config.s3Url")) if len(keys) == 1 else ()
+
+
+def _uid(claim: Object) -> str:
+    return str(claim["metadata"].get("uid", ""))
 
 
 def _runs(cluster: ClusterObjects) -> list[_Run]:
@@ -79,7 +94,7 @@ def _began(backup: Object) -> str:
 
 
 def _of_claim(claim: Object, runs: Sequence[_Run], schedules: Sequence[Object]) -> Coverage:
-    uid = claim["metadata"].get("uid", "")
+    uid = _uid(claim)
     tried = [run for run in runs if uid in run.uploads]
     if not tried and (failed := _failed_run(claim, runs)) is not None:
         return Coverage("Velero", name_of(claim), None, problem=failed.problem(uid), failing_job=failed.title)

@@ -13,7 +13,7 @@ from portkey_migrate.machines.k3s.last_copies import longhorn_volumes_are_redund
 from portkey_migrate.machines.talos.steps import ApplyConfig, ReplaceK3s
 from tests.machines.k3s.three_servers import MACHINE, NODE, server
 from tests.support.accepting import accepting
-from tests.support.backups import longhorn_job, longhorn_volume, with_longhorn, with_velero
+from tests.support.backups import longhorn_job, longhorn_target, longhorn_volume, with_longhorn, with_velero
 from tests.support.copied_claims import context_of
 from tests.support.longhorn import LATER, VOLUME, replica
 from tests.support.manifests import manifest, plan
@@ -148,3 +148,11 @@ def test_disk_is_not_erased_if_the_other_replica_has_failed_meanwhile(other, nod
 def test_disk_is_not_erased_if_the_backup_on_talos_has_stopped_meanwhile(time, verdict):
     context = after_a_pause([], with_velero(time), recorded=recorded_with(with_velero))
     assert other_copies_still_exist.run(context).verdict == verdict
+
+
+@pytest.mark.parametrize(("host", "verdict"), [("metal2", "block"), ("metal1", "ok"), ("nas", "ok")])
+def test_backup_on_a_node_that_the_plan_converts_does_not_replace_the_old_volume(host, verdict):
+    context = before_erasure([*with_longhorn(TODAY), longhorn_target(f"nfs://{host}:/saved")], recorded=recorded_with(with_longhorn))
+    context.plan = replace(context.plan, nodes={PC.name: PC})
+    result = talos_has_the_backups.run(context)
+    assert (result.verdict, "stored on the K3s node metal2" in result.message) == (verdict, verdict == "block")

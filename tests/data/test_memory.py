@@ -20,6 +20,7 @@ from tests.support.speedtest import clusters, pod  # noqa: F401 - a fixture
 SNAPSHOT = listing(f"file 9 {LATER} /data/dump.rdb")
 LOG = listing(f"file 9 {LATER} /data/appendonlydir/appendonly.aof.1.incr.aof", f"file 9 {LATER} /data/appendonlydir/appendonly.aof.manifest")
 NO_FILES = listing()
+DRAGONFLY = {"image": "dragonflydb/dragonfly:v1.30.0"}
 NO_PASSWORD = CommandResult(1, "", "NOAUTH Authentication required.")
 
 
@@ -98,6 +99,24 @@ def test_plan_without_the_decision_is_blocked(look, situation, verdict):
     assert (result.verdict, "28 keys" in result.message) == (verdict, True)
 
 
+@pytest.mark.parametrize(
+    ("stated", "situation", "verdict"),
+    [
+        ("", {}, "block"),
+        ("data", {}, "block"),
+        ("cache", {"files": listing(f"file 9 {LATER} /data/dump-summary.dfs")}, "ok"),
+        ("", claim_at("/data"), "ok"),
+    ],
+)
+def test_dragonfly_needs_a_claim_or_the_decision(look, stated, situation, verdict):
+    assert look(stated, **DRAGONFLY, **situation).verdict == verdict
+
+
+def test_question_names_memcached_and_needs_no_decision(look):
+    result = look(image="memcached:1.6")
+    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("ok", "Memcached starts with an empty cache: speedtest/speedtest.")
+
+
 def test_refusal_of_undecided_keys_prints_the_entry(look):
     assert "in-memory: {speedtest: cache}" in look().fix
 
@@ -118,6 +137,12 @@ def test_refusal_of_undecided_keys_prints_the_entry(look):
         (claim_at("/store") | {"args": ["--dir", "/store"]}, False),
         (claim_at("/data") | {"args": ["--save", ""]}, True),
         (claim_at("/data") | {"args": ["--save", "", "--appendonly", "yes"]}, False),
+        (DRAGONFLY, True),
+        (DRAGONFLY | claim_at("/data"), False),
+        (DRAGONFLY | claim_at("/data") | {"args": ["--dbfilename=", "--logtostderr"]}, True),
+        (DRAGONFLY | claim_at("/data") | {"args": ["--dir=/snapshots"]}, True),
+        (DRAGONFLY | claim_at("/snapshots") | {"args": ["--dir=/snapshots"]}, False),
+        (DRAGONFLY | {"args": ["--dir", "s3://saved/keys"]}, False),
     ],
 )
 def test_init_asks_about_a_server_whose_keys_no_claim_gets(container, is_asked):

@@ -1,4 +1,4 @@
-"""Recognizes Redis and Valkey in a workload, and judges by their settings whether a claim gets their keys. A running server is asked instead."""
+"""Recognizes Redis, Valkey and Dragonfly, and judges by their settings whether a claim gets their keys. A running Redis is asked instead."""
 
 import re
 
@@ -25,13 +25,25 @@ def is_server(program: Program) -> bool:
     if _SENTINEL.search(command):
         return False
     is_client = _CLIENT_COMMAND.search(command) and not _START_SCRIPT.search(command)
-    return bool(_SERVER_COMMAND.search(command) or (_IMAGE.fullmatch(program.short_image) and not is_client))
+    return bool(_SERVER_COMMAND.search(command) or ((_IMAGE.fullmatch(program.short_image) or is_dragonfly(program)) and not is_client))
+
+
+def is_dragonfly(program: Program) -> bool:
+    return program.short_image == "dragonfly"
+
+
+def is_memcached(program: Program) -> bool:
+    return program.short_image == "memcached"
 
 
 def may_lose_keys(program: Program) -> bool:
     """Whether the settings of a server show no claim that gets its keys. A replica gets them from its primary again."""
     modes = {value for name, value in program.variables.items() if name.endswith("_REPLICATION_MODE")}
     if modes & {"slave", "replica"} or {"--replicaof", "--slaveof"}.intersection(program.words):
+        return False
+    if is_dragonfly(program) and _values(program, "dbfilename") == {""}:  # facts/databases#dragonfly
+        return True
+    if any(folder.startswith("s3://") for folder in _values(program, "dir")):
         return False
     if _values(program, "save") == {""} and "yes" not in _values(program, "appendonly"):
         return True
@@ -63,4 +75,4 @@ def _lasts(program: Program, folder: str) -> bool:
 def _values(program: Program, setting: str) -> set[str]:
     """The first word of each value that a setting has, as an option or as a line of a file."""
     text = "\n".join([" ".join(word or '""' for word in program.words), *program.variables.values(), *program.files])
-    return {value.strip("\"'") for value in re.findall(rf"(?:^[ \t]*|--){setting} +(\S+)", text, re.MULTILINE)}
+    return {value.strip("\"'") for value in re.findall(rf"(?:(?:^[ \t]*|--){setting} +(?=\S)|--{setting}=)(\S*)", text, re.MULTILINE)}

@@ -8,11 +8,11 @@ from importlib.resources import files
 from portkey_migrate.apps.workloads.slow_ends import ignores_sigterm
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.data.databases.servers import problem_in
-from portkey_migrate.data.memory.recognition import likely_folders, may_lose_keys
+from portkey_migrate.data.memory.recognition import is_dragonfly, likely_folders, may_lose_keys
 from portkey_migrate.data.pod_files.containers import Container, File, is_within
 
 _TIMEOUT = 20.0  # seconds
-_OWN_FILE = re.compile(r"\.(rdb|aof|aof\.manifest)$|/(nodes|redis|valkey)\.conf$")
+_OWN_FILE = re.compile(r"\.(rdb|dfs|aof|aof\.manifest)$|/(nodes|redis|valkey)\.conf$")
 
 
 class Loss(StrEnum):
@@ -49,6 +49,8 @@ class Server:
 
 def ask_server(context: Context, container: Container) -> Server:
     """`container` has been read. Where the server does not answer, its settings and its files decide."""
+    if is_dragonfly(container.program):
+        return Server(container, _likely_loss(container), problem="Dragonfly is judged by its settings")
     if not container.has_answered or context.ports is None:
         return Server(container, _likely_loss(container), problem=container.problem or "it was not asked")
     script = files(__package__).joinpath("in_container.sh").read_text()
@@ -75,5 +77,5 @@ def ask_server(context: Context, container: Container) -> Server:
 
 
 def _likely_loss(container: Container) -> Loss | None:
-    has_ending_files = any(file.path.endswith((".rdb", ".aof")) for file in container.files)
+    has_ending_files = any(file.path.endswith((".rdb", ".dfs", ".aof")) for file in container.files)
     return Loss.NO_CLAIM if has_ending_files or may_lose_keys(container.program) else None

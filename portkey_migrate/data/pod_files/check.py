@@ -21,7 +21,7 @@ from portkey_migrate.core.text import count, listed, shell_line
 from portkey_migrate.data.databases import database_scripts
 from portkey_migrate.data.databases.servers import databases_of, engine_of
 from portkey_migrate.data.memory import decision
-from portkey_migrate.data.memory.recognition import CACHE, DATA, is_server
+from portkey_migrate.data.memory.recognition import CACHE, DATA, is_memcached, is_server
 from portkey_migrate.data.memory.servers import Server, ask_server
 from portkey_migrate.data.pod_files import rules
 from portkey_migrate.data.pod_files.containers import OWN_FILES, Container, containers_of, is_within
@@ -94,6 +94,7 @@ def look_into_pods(context: Context, side: str, pods: Sequence[Mapping[str, Any]
     }
     has_doubts = any(notes.values())
     accepted = {"the plan leaves behind": _named(left), "lost, because the plan marks it as a cache": _named(ending.get(CACHE, ()))}
+    accepted["Memcached starts with an empty cache"] = _named(f"{one.namespace}/{one.workload}" for one in containers if is_memcached(one.program))
     sentences = [f"{title}: {names}" for title, names in (notes | accepted).items() if names]
     if not sentences:
         return ok(f"no data found outside of persistent volumes in {count(len(containers), 'container')}", cluster=side)

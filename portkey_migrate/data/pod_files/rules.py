@@ -49,7 +49,7 @@ def judge(container: Container, file: File) -> Verdict:
         return "no data"
     if is_database or _is_in_own_folder(container, file):
         return "data"
-    if file.path.endswith(".rdb"):  # Redis saves this snapshot by default, also if it is only a cache
+    if file.path.endswith((".rdb", ".dfs")):  # Redis and Dragonfly save snapshots by default, also as a cache
         return "doubtful" if is_server(container.program) and not container.claim_mounts else "data"  # the plan decides about a server's keys
     is_at_data_place = is_data_volume(mount) or folder.split("/")[1] in _DATA_WORDS
     # An app that finds its data in a claim takes itself for installed, so its next start need not write what the first one did.

@@ -58,6 +58,9 @@ def _is_left_behind(context: Context, database: Database) -> bool:
 def databases_can_be_read(context: Context) -> CheckResult:
     """Each database server accepts a login with which its rows can be counted and dumped."""
     results = [_try_login(context, database) for database in inventory_of(context).databases]
+    if results and not context.plan.database_dumps:
+        fix = Fix("add to phases/migration.yaml", "database-dumps: ~/database-dumps")
+        results.append(block("the plan has no directory for database dumps", fix, cluster="source"))
     problems = sorted((result for result in results if result.verdict != "ok"), key=lambda result: result.passes)
     return problems[0] if problems else ok(listed([result.message for result in results]) or "the app has no database", cluster="source")
 

@@ -189,6 +189,11 @@ _SERVERS = {
     "postgres": ("postgres|postgis|pgvecto|pgautoupgrade|timescale|vchord|paradedb", ("/var/lib/postgresql", "/bitnami/postgresql")),
     "mariadb": ("mariadb|mysql|percona(?!.*(mongo|postgres))", ("/var/lib/mysql", "/bitnami/mariadb", "/bitnami/mysql")),
 }
+#: For each engine: its port, and the variables with which its usual entry points create a database.
+_SETTINGS = {
+    "postgres": (5432, ("PGDATA", "POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD")),
+    "mariadb": (3306, ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD")),
+}
 #: Parts of the names of images that are named after a database but run no server.
 _TOOLS = re.compile("exporter|backup|dump|operator|client|proxy|router|admin|workbench|init|postgrest|toolkit")
 _CLIENT_COMMAND = re.compile(r"\b(pg_dump|pg_dumpall|pg_basebackup|psql|mysqldump|mariadb-dump|sleep|crond?)\b")
@@ -197,11 +202,36 @@ _SERVER_COMMAND = re.compile(r"entrypoint|run\.sh|\b(mysqld|mariadbd|pg_ctl)\b|(
 
 def engine_of(program: Program) -> str:
     """The engine that runs in a container; "" if it is no database, or keeps no data."""
-    name = program.short_image
+    if engine := _engine_by_image(program):
+        return engine
+    engine = _engine_by_settings(program)
+    # A sidecar can have the volume and the password of its server.
+    beside = running_programs(program.pods, program.entries) if engine else []
+    first = next((other for other in beside if _engine_by_settings(other) == engine), program)
+    return engine if first.name == program.name and engine not in map(_engine_by_image, beside) else ""
+
+
+def _may_be_a_server(program: Program) -> bool:
     command = " ".join(program.written_words)
     is_client = _CLIENT_COMMAND.search(command) and not _SERVER_COMMAND.search(command)
-    if _TOOLS.search(name) or is_client or not program.keeps_running or program.pods.get("restartPolicy", "Always") != "Always":
+    is_lasting = program.keeps_running and program.pods.get("restartPolicy", "Always") == "Always"
+    return is_lasting and not is_client and not _TOOLS.search(program.short_image)
+
+
+def _engine_by_settings(program: Program) -> str:
+    """For an image with another name: it has a volume at the data folder of an engine, and also its port or one of its variables."""
+    ports = {port.get("containerPort") for port in program.spec.get("ports") or ()}
+    for engine, (port, variables) in _SETTINGS.items():
+        has_data_folder = any(folder.startswith(_SERVERS[engine][1]) for folder in program.lasting_folders)
+        if has_data_folder and (port in ports or any(map(program.has_variable, variables))) and _may_be_a_server(program):
+            return engine
+    return ""
+
+
+def _engine_by_image(program: Program) -> str:
+    if not _may_be_a_server(program):
         return ""
+    name = program.short_image
     folders = program.lasting_folders
     for engine, (words, data_folders) in _SERVERS.items():
         has_data_folder = any(folder.startswith(data_folders) for folder in folders)

@@ -50,6 +50,26 @@ def test_only_a_running_server_with_a_volume_is_a_database(found, pods, engine):
     assert engine_of(Program(found, pods)) == engine
 
 
+PASSWORD = [{"name": "MYSQL_ROOT_PASSWORD", "valueFrom": {"secretKeyRef": {"name": "db", "key": "password"}}}]
+STORE = container("registry.example/store", "/var/lib/mysql", "store", env=PASSWORD)
+
+
+@pytest.mark.parametrize(
+    ("containers", "engines"),
+    [
+        ([STORE], ["mariadb"]),
+        ([container("registry.example/store", "/var/lib/postgresql/data", ports=[{"containerPort": 5432}])], ["postgres"]),
+        ([container("registry.example/shop", env=PASSWORD)], [""]),
+        ([container("registry.example/files", "/var/lib/mysql")], [""]),
+        ([STORE | {"command": ["crond"]}], [""]),
+        ([STORE, container("mysql")], ["", "mariadb"]),
+        ([STORE, STORE | {"name": "agent"}], ["mariadb", ""]),
+    ],
+)
+def test_server_with_another_image_name_is_known_by_its_volume_and_its_settings(containers, engines):
+    assert [engine_of(Program(found, {"containers": containers})) for found in containers] == engines
+
+
 def databases(stated):
     containers = [container("registry.example/store", name="store"), container("mysql", name="old"), container("busybox", name="tools")]
     workload = Workload("StatefulSet", "shop", {"metadata": {"name": "db"}, "spec": {"template": {"spec": {"containers": containers}}}})

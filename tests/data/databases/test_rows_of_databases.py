@@ -112,3 +112,14 @@ def test_empty_database_is_found_beside_a_larger_one(clusters: Clusters) -> None
     before = {f"{NAME}/{server} {table}": 9 for server, tables in rows.items() for table in tables}
     context.results = {"rows-are-counted": ok("", rows=before)}
     assert check_by_id("database-is-complete").run(context).verdict == "block"
+
+
+@pytest.mark.parametrize(("folder", "verdict"), [("", "block"), ("~/dumps", "ok")])
+def test_plan_without_a_directory_for_dumps_is_refused_before_the_move(clusters, folder, verdict):
+    clusters.source.put(pod("vaultwarden-s", "metal0"))
+    clusters.inventory = replace(clusters.inventory, databases=(Database(NAME, NAME, "db", "postgres"),))
+    context = clusters.context()
+    context.plan = replace(context.plan, database_dumps=folder)
+    databases = servers.Databases(lambda *_: CommandResult(0, "user|postgres\nscope|all\n", ""), lambda _side: ["kubectl"], None, None)
+    context.systems = {**context.systems, "databases": databases}
+    assert check_by_id("databases-can-be-read").run(context).verdict == verdict

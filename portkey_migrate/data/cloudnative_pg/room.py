@@ -1,5 +1,7 @@
 """Whether a side has room for the first copy of a database. A Pod gets a volume as the operator would ask for it, and reports what is free there."""
 
+from collections import Counter
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from portkey_migrate.apps.pods.helper_pods import PAUSE, HelperPods, failure_of_pod, part, trial
@@ -27,30 +29,38 @@ class RoomTrial:
         self._system, self._pod = pods.systems[cluster.system], trial_pod(cluster)
         self._claim = Ref(cluster.system, "PersistentVolumeClaim", cluster.namespace, f"{self._pod.name}-{_VOLUME}")
 
-    def refuse_without_room(self, size: int, image: str) -> None:
-        """`size`: the bytes of the database. `image`: that of its server."""
+    def refuse_without_room(self, size: int, image: str, tablespaces: Mapping[str, int]) -> None:
+        """`size`: the bytes of the database outside of `tablespaces`, which has the bytes of each. `image`: that of its server."""
         found = self._system.read(self._cluster).object or {}
-        claim = _claim_of(found)
-        if not self._gets_new_volume(claim):
-            return
-        self.remove("earlier")
-        self._pods.start(self._pod, {MADE_BY_FIELD: self._key, **_pod_for(found, claim, image)}, part(self._token, "room"))
-        try:
-            free = self._free_bytes()
-        finally:
-            self.remove("ended")
-        if free < size + _LOG:
-            lack = f"a new volume on {CLUSTERS[self._cluster.system]} has {free / MIB:,.0f} MiB free, and {self._cluster.name} needs"
-            remedy = "Free some disk space on its storage, or raise `spec.storage.size` there. No data was deleted"
-            raise SendRefused(0, "NoRoom", f"{lack} {(size + _LOG) / MIB:,.0f} MiB. {remedy}")
+        on_one_disk: Counter[str] = Counter()
+        for number, (setting, storage, own_size) in enumerate(_volumes_of(found, size, tablespaces)):
+            claim = _claim_of(storage)
+            provisioner = self._provisioner(claim)
+            if not _gets_new_volume(claim, provisioner):
+                continue
+            on_one_disk[provisioner] += own_size
+            # The name of a CSI driver has no slash. Other provisioners, such as local-path, create directories that share their disk.
+            needed = on_one_disk[provisioner] if "/" in provisioner else own_size
+            free = self._try(_pod_for(found, claim, image), f"-{number}" if number else "")
+            if free < needed:
+                lack = f"a new volume on {CLUSTERS[self._cluster.system]} has {free / MIB:,.0f} MiB free, and {self._cluster.name} needs"
+                remedy = f"Free some disk space on its storage, or raise {setting} there. No data was deleted"
+                raise SendRefused(0, "NoRoom", f"{lack} {needed / MIB:,.0f} MiB. {remedy}")
 
-    def _gets_new_volume(self, claim: Object) -> bool:
-        """A volume that somebody has made by hand can be claimed only once, and is meant for the replica."""
+    def _provisioner(self, claim: Object) -> str:
         name = claim.get("storageClassName")
         classes = self._system.list("StorageClass", "")[0]
-        chosen = [found for found in classes if (is_default_class(found) if name is None else found["metadata"]["name"] == name)]
-        is_static = name == "" or any(found["provisioner"].endswith("/no-provisioner") for found in chosen)
-        return not (is_static or claim.get("volumeName") or claim.get("selector"))
+        chosen = (found for found in classes if (is_default_class(found) if name is None else found["metadata"]["name"] == name))
+        return next((str(found["provisioner"]) for found in chosen), "")
+
+    def _try(self, pod: Fields, suffix: str) -> int:
+        """The free bytes of the Pod's volume. `suffix` keeps the tokens of several volumes apart."""
+        self.remove(f"earlier{suffix}")
+        self._pods.start(self._pod, {MADE_BY_FIELD: self._key, **pod}, part(self._token, f"room{suffix}"))
+        try:
+            return self._free_bytes()
+        finally:
+            self.remove(f"ended{suffix}")
 
     def _free_bytes(self) -> int:
         until = self._pods.clock.monotonic() + _PATIENCE
@@ -82,8 +92,23 @@ class RoomTrial:
         return True
 
 
-def _claim_of(cluster: Object) -> Object:
-    storage = value_at(cluster, "spec.storage") or {}
+def _volumes_of(cluster: Object, size: int, tablespaces: Mapping[str, int]) -> Iterator[tuple[str, Object, int]]:
+    """Each volume of an instance: the setting with its size, its storage, and the bytes that it needs."""
+    log = value_at(cluster, "spec.walStorage")
+    yield "`spec.storage.size`", value_at(cluster, "spec.storage") or {}, size if log else size + _LOG
+    if log:
+        yield "`spec.walStorage.size`", log, _LOG
+    for space in value_at(cluster, "spec.tablespaces") or ():
+        yield f"`storage.size` of tablespace {space['name']}", space["storage"], tablespaces.get(space["name"], 0)
+
+
+def _gets_new_volume(claim: Object, provisioner: str) -> bool:
+    """A volume that somebody has made by hand can be claimed only once, and is meant for the replica."""
+    is_static = claim.get("storageClassName") == "" or provisioner.endswith("/no-provisioner")
+    return not (is_static or claim.get("volumeName") or claim.get("selector"))
+
+
+def _claim_of(storage: Object) -> Object:
     claim = {"accessModes": ["ReadWriteOnce"], **(storage.get("pvcTemplate") or {})}
     if "storageClass" in storage:
         claim["storageClassName"] = storage["storageClass"]

@@ -41,6 +41,7 @@ _POSITION = (
     "(SELECT status FROM pg_stat_wal_receiver), (SELECT system_identifier FROM pg_control_system())"
 )
 _SIZE = "SELECT pg_tablespace_size('pg_default') + pg_tablespace_size('pg_global')"
+_TABLESPACES = "SELECT spcname, pg_tablespace_size(oid) FROM pg_tablespace"
 #: The time of the file has whole seconds.
 _ADMITS_CLIENTS = (
     f"SELECT strpos(pg_read_file(file), '{REFUSES_CLIENTS}') = 0 AND pg_conf_load_time() >= (pg_stat_file(file)).modification "  # noqa: S608 - a constant
@@ -98,9 +99,18 @@ class PostgresClusters(HelperPods, System):
 
     def _try_room(self, cluster: Ref, key: str, token: str) -> None:
         sender = replace(cluster, system=OTHER_SIDE[cluster.system])
-        status = value_at(self.systems[sender.system].read(sender).object, "status") or {}
-        size = self._query(Ref(sender.system, "Pod", sender.namespace, status.get("currentPrimary", "")), _SIZE)
-        RoomTrial(self, cluster, key, token).refuse_without_room(int(size), status.get("image", ""))
+        found = self.systems[sender.system].read(sender).object
+        status = value_at(found, "status") or {}
+        primary = Ref(sender.system, "Pod", sender.namespace, status.get("currentPrimary", ""))
+        size = self._query(primary, _SIZE)
+        tablespaces = self._tablespaces(primary) if value_at(found, "spec.tablespaces") else {}
+        RoomTrial(self, cluster, key, token).refuse_without_room(int(size), status.get("image", ""), tablespaces)
+
+    def _tablespaces(self, pod: Ref) -> dict[str, int]:
+        """The bytes of each tablespace."""
+        answer = self._query(pod, _TABLESPACES)
+        with parsing("its tablespaces", f"PostgreSQL in {pod.name}", answer):
+            return {name: int(size) for name, size in (line.rsplit("|", 1) for line in answer.split("\n"))}
 
     def _has_trial_pod(self, cluster: Ref) -> bool:
         """The role for a move of an earlier release can list Pods, but may lack `get`."""

@@ -280,6 +280,13 @@ def test_backup_target_is_no_decision(load, parts, expected):
     assert overrides(home) == expected
 
 
+def test_settings_that_protect_snapshots_and_backups_are_carried(load):
+    changed = [setting("freeze-filesystem-for-snapshot", '{"v1":"true"}'), setting("snapshot-data-integrity", "enabled")]
+    home = load(*longhorn(), *changed, setting("engine-replica-timeout", '{"v1":"8","v2":"8"}'))
+    home.init()
+    assert overrides(home) == {"defaultSettings.freezeFilesystemForSnapshot": True, "defaultSettings.snapshotDataIntegrity": "enabled"}
+
+
 def test_backup_target_on_a_machine_of_k3s_is_a_decision(load):
     home = load(*longhorn(), own("BackupTarget/default", {"backupTargetURL": "nfs://192.0.2.11:/saved"}))
     home.init(decides=False)

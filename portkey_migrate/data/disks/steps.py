@@ -14,6 +14,7 @@ from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
+from portkey_migrate.core.text import listed
 from portkey_migrate.data.disks.discovery import loss_of_owner, read_location
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.placement import Place
@@ -131,9 +132,17 @@ def data_disks_can_move(context: Context) -> CheckResult:
         for disk in disks
         if disk.target_node != disk.node
     ]
+    notes += filter(None, dict.fromkeys(_snapshots_of_vm(context, disk) for disk in disks if disk.target_node != disk.node))
     whole = dict.fromkeys(volume.disk for volume in inventory_of(context).volumes if volume.disk and volume.path_on_disk == LINK_TO_TOP)
     notes += [f"Known loss: {loss}." for loss in map(loss_of_owner, whole) if loss]
     return ok("Talos can mount each disk", **({FOR_THE_QUESTION: " ".join(notes)} if notes else {}))
+
+
+def _snapshots_of_vm(context: Context, disk: DataDisk) -> str:
+    """A sentence for the question. It refuses nothing, because the disk can be passed through, or newer than each snapshot."""
+    vm = context.plan.vms.get(disk.node)
+    names = sorted(str(snapshot["name"]) for snapshot in context.list("proxmox", "Snapshot", str(vm))) if vm else []
+    return f"VM {vm} has snapshots ({listed(names)}), and Proxmox does not reassign a virtual disk that is part of one." if names else ""
 
 
 def require_access_to_disks(context: Context) -> None:

@@ -1,17 +1,20 @@
 """What else could use, redefine or give up a data disk while its app moves."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Cluster, Observation, Selector
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.data.disks.steps import data_disks_can_move
 from portkey_migrate.machines.k3s.local_data import node_disk_has_no_data
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.k3s import mounts
 from tests.data.disks.test_disks_of_apps import FETCHER, NODES, ON_DISK, player, recipes
+from tests.support.fake_cluster import FakeCluster
 from tests.support.manifests import claim, manifest, workload
 
 SHARE = {"nfs": {"server": "192.0.2.1", "path": "/mnt/disk/books"}}
@@ -66,3 +69,16 @@ def test_old_talos_is_refused_before_the_app_stops(version, verdict):
     context = player(strategy=ALL_AT_ONCE)
     context.plan = replace(context.plan, target=Cluster("talos", facts={"talos": version}))
     assert data_disks_can_move(context).verdict == verdict
+
+
+@pytest.mark.parametrize("snapshots", [[], [{"name": "weekly"}]])
+def test_question_names_the_snapshots_of_the_vm_that_has_the_disk(snapshots):
+    context = player()
+    context.systems["target"] = FakeCluster([manifest("Node//small", {}, status={"addresses": [{"type": "InternalIP", "address": "192.0.2.2"}]})])
+    context.systems["talos"] = SimpleNamespace(read=lambda _: Observation(None))
+    context.systems["proxmox"] = SimpleNamespace(list=lambda _kind, vm: (snapshots if vm == "101" else [], ""))
+    (disk,) = context.inventory.disks
+    volumes = tuple(replace(volume, disk=replace(disk, target_address="192.0.2.2")) for volume in context.inventory.volumes if volume.disk)
+    context = replace(context.refresh(), inventory=replace(context.inventory, volumes=volumes))
+    context.plan = replace(context.plan, nodes=NODES | {"strong": replace(NODES["strong"], vm=101)})
+    assert ("VM 101 has snapshots (weekly)" in data_disks_can_move(context).values[FOR_THE_QUESTION]) == bool(snapshots)

@@ -33,7 +33,7 @@ def fence(kube, member):
         for _ in range(300):
             if step.verify(change, context.refresh()).passes:
                 break
-            time.sleep(0.1)
+            time.sleep(0.1)  # the API server loads a new policy in the background, and no event says when
         else:
             pytest.fail(f"{step.name} has no effect")
 

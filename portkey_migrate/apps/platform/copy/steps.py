@@ -13,6 +13,7 @@ from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import ReturnFields
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.managed_fields import paths_in
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, LAST_APPLIED, MADE_BY_FIELD, MARK_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, pod_spec
 from portkey_migrate.core.errors import LogExcerpt, SendRefused, Unreachable
@@ -24,14 +25,12 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry
-from portkey_migrate.inspection.assignment.field_managers import managers_of
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, short_kind
 from portkey_migrate.inspection.nodes.placement import is_selected
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.address_requests import requests_of
 from portkey_migrate.inspection.objects.metadata import carried_metadata
 from portkey_migrate.inspection.objects.object_rules import cleaned, rule_of
-from portkey_migrate.inspection.platform.origins import is_tool_of_people
 from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain, log_excerpts
 from portkey_migrate.inspection.workloads.pod_security import needs_privileged
 from portkey_migrate.systems.kube import kube_of
@@ -183,8 +182,9 @@ def _has_its_class(claim: Object, context: Context) -> bool:
 
 
 def _has_a_controller(original: Object) -> bool:
-    """Whether a program in the cluster writes the CA of a webhook. A chart can also generate it together with the certificate."""
-    return not all(map(is_tool_of_people, managers_of(original)))
+    """Whether a field manager has written the CA of a webhook without its endpoint. A chart that generates the CA writes both."""
+    written = ({path[-1] for path in paths_in(entry.get("fieldsV1") or {})} for entry in original["metadata"].get("managedFields") or ())
+    return any("f:caBundle" in fields and fields.isdisjoint(("f:url", "f:service", "f:namespace")) for fields in written)
 
 
 def _with_own_authorities(original: Object, copy: Object) -> Fields:

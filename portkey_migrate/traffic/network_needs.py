@@ -197,7 +197,7 @@ def app_needs_no_cluster_ip(context: Context) -> CheckResult:
         what = f"the app names or fixes a cluster IP that is different on Talos: {listed([*changing])}"
         fix = "use the name of the Service instead of its IP address. If a Service has a fixed `clusterIP`, recreate it without one"
         return report(context, "cluster-ip", changing.values(), what, fix, **values)
-    return ok("the app depends on no cluster IP", **values)
+    return ok("no changing cluster IP was found in the app's objects", **values)
 
 
 def _keeps_its_address(service: str, address: str, assignment: Assignment, context: Context) -> bool:

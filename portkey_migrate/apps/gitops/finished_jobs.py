@@ -36,7 +36,7 @@ def finished_jobs_do_not_run_again(context: Context) -> CheckResult:
             results.append(_refusal(context, job, release, "turn the Job off in the values of the chart, and commit that"))
         elif source is not None and source.kind == "Application" and source.name in inventory.applications:
             results.append(_refusal(context, job, source, "take the Job out of Git, and commit that"))
-    return worst_of(results, ok("GitOps on Talos repeats no Job of the app", cluster="source"))
+    return worst_of(results, ok("no finished Job was found that GitOps deploys", cluster="source"))
 
 
 def _refusal(context: Context, job: ObjectKey, deployer: ObjectKey, remedy: str) -> CheckResult:

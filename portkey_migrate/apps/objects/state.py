@@ -183,7 +183,7 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     named += [key for key, service in source.objects("Service").items() if key in keys and not value_at(service, "spec.selector")]
     states = {app.side: app.state(named) for app in (source, target)}
     values = {STATES: states} if inventory.members else {STATES: states, NEEDS_NO_START: True}
-    return ok("a rollback will know what has changed", cluster="both", unread=sorted(source.unread | target.unread), **values)
+    return ok("the app's objects are recorded for a rollback", cluster="both", unread=sorted(source.unread | target.unread), **values)
 
 
 def _fields_of_container(container: Object) -> dict[str, object]:

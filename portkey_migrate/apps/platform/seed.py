@@ -111,7 +111,7 @@ class ReturnGatewayDefinition(ReturnFields):
         return RETURNED if is_of_helm else super().observe(ref, context, attempted=attempted)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return ok("no chart can replace it") if change.after else super().verify(change, context)
+        return ok("`migrate` keeps its fields") if change.after else super().verify(change, context)
 
 
 class SeedConfigMap(Step):

@@ -48,7 +48,7 @@ def api_server_works_without_the_app(context: Context) -> CheckResult:
     if apis:
         what = f"without the app, K3s cannot answer for APIService {listed(apis)}, which stops the deletion of namespaces and can block other moves"
         results.append(report(context, _LOSS, apis, what, _DELETE))
-    worst = worst_of(results, ok("the API server needs no Service of the app"))
+    worst = worst_of(results, ok("no webhook or API of the app was found that K3s needs"))
     return worst.changed(values={**worst.values, **values, "value": len(results)})
 
 

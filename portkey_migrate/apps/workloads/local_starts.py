@@ -163,7 +163,7 @@ def starts_need_no_registry(context: Context) -> CheckResult:
         elif member.kind not in BUILT_IN and any(map(_always_pulls, pods)):
             pulling.append(f"{member.kind} {member.name}")
     if not pulling:
-        return ok("a rollback will start the images that run now", **values)
+        return ok("the running images are recorded for a rollback", **values)
     what = f"{listed(pulling)} can start only while the registry answers, even in a rollback"
     return warn(what, "let its operator give the Pods `imagePullPolicy: IfNotPresent`", **values, **{FOR_THE_QUESTION: f"{what}."})
 

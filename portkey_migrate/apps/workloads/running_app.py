@@ -137,7 +137,7 @@ def k3s_does_not_deploy_the_app(context: Context) -> CheckResult:
     """K3s cannot start the app again from its `manifests` directory, which it applies at each start."""
     inventory = inventory_of(context)
     if context.rollback_seconds and inventory.fence("source") == BY_POLICY:  # a method without downtime has no fence on K3s
-        return ok("the fence on K3s will refuse the app's Pods", cluster="source")
+        return ok("the move has a fence against the app's Pods on K3s", cluster="source")
     for member in inventory.members:
         annotations = value_at(context.get(member.ref("source")).object, "metadata.annotations") or {}
         if annotations.get("objectset.rio.cattle.io/owner-gvk", "").endswith("Kind=Addon"):

@@ -32,7 +32,7 @@ def tokens_can_be_reviewed(context: Context) -> CheckResult:
             results += _parted(app.name, reviewer, assignment, context)
         if callers and app.name in assignment.places[reviewer].apps and is_vault(reviewer, assignment.index):
             results.append(_stored_settings(reviewer))
-    return worst_of(results, ok("the move breaks no login that uses a token", cluster="source"))
+    return worst_of(results, ok("no TokenReview was found that the move separates from a caller", cluster="source"))
 
 
 def _parted(app: str, reviewer: ObjectKey, assignment: Assignment, context: Context) -> Iterator[CheckResult]:

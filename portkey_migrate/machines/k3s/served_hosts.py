@@ -54,7 +54,7 @@ def k3s_serves_nothing(context: Context) -> CheckResult:
     if served:
         statement = {FOR_THE_QUESTION: f"Both clusters serve {listed(_names(served), _SHOWN)}. Each of these names has to point to Talos afterwards."}
         return ok("all apps have moved, and Talos serves the remaining routes too", value=0, threshold=0, cluster="source", **statement)
-    return ok("all apps have moved, and K3s serves no users", value=0, threshold=0, cluster="source")
+    return ok("all apps have moved, and no route was found that K3s has to serve", value=0, threshold=0, cluster="source")
 
 
 def served_paths(cluster: ClusterObjects) -> Iterator[ServedPath]:

@@ -345,7 +345,7 @@ def talos_gets_the_registries(context: Context, node: Node, address: str, _hardw
             yield from _lost_settings(context, receiver, host, old, file)
         yield from _stopped_registry(context, node, address, host, is_for_talos=host in of_talos)
         yield from _lost_rewrite(context, node, host, found.get(file))
-    yield ok(f"Talos lacks nothing from {file}")
+    yield ok(f"no setting in {file} was found that Talos lacks")
 
 
 def _lost_settings(context: Context, node: Node, host: str, old: _Settings, file: str) -> Iterator[CheckResult]:

@@ -51,7 +51,7 @@ def talos_gets_the_options(context: Context) -> CheckResult:
     on_k3s = {node["metadata"]["name"]: node for node in context.list("source", "Node")}
     ahead = [node for node in context.plan.nodes.values() if not context.migration.reached(f"node/{node.name}", "installed")]
     lost = [*_lost_flags(context, ahead, on_k3s), *_lost_drop_ins(context), *_lost_features(context, on_k3s), *_lost_taints(context, ahead, on_k3s)]
-    return worst_of(lost, ok("Talos gets the options of K3s"))
+    return worst_of(lost, ok("no K3s option was found that the files for Talos lack"))
 
 
 def described(found: Sequence[Flag]) -> str:

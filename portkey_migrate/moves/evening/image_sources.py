@@ -47,7 +47,7 @@ def images_outlive_k3s(context: Context) -> CheckResult:
     for member in inventory.members:
         for spec in specs_of(context, member):
             results += _problems(context, member, spec)
-    return worst_of(results, ok("no image is lost when K3s is decommissioned", cluster="source"))
+    return worst_of(results, ok("no image was found that only K3s has", cluster="source"))
 
 
 def specs_of(context: Context, member: Member) -> list[Spec]:

@@ -48,7 +48,7 @@ def clients_know_the_address(context: Context) -> CheckResult:
         staying.append(f"the external IP {listed(external)} is lost when K3s is decommissioned")
     values = {"value": len(staying), "threshold": 0, "cluster": "both"}
     if not staying:
-        return ok("no IP address of the app is lost when K3s is decommissioned", **values)
+        return ok("no IP address of the app was found that stays on K3s", **values)
     carried = sorted({port.protocol for port in inventory.open_ports if not port.moves and (port.protocol == TCP or port.is_forwarded)})
     until = f". K3s forwards {' and '.join(carried)} clients to Talos until it is decommissioned or you run `migrate finish`" if carried else ""
     return warn("; ".join(staying) + until, "before decommissioning K3s, point the clients and your port forwarding to a Talos IP address", **values)

@@ -151,7 +151,7 @@ def has_let_go(context: Context) -> CheckResult:
         if is_automated(application):
             what = f"Application {name} on Talos syncs automatically, so the app would run on both clusters"
             return block(what, pause_command(context, name), cluster="target")
-    return ok("Argo CD on Talos would not create the app again", cluster="target")
+    return ok("no Application on Talos was found that syncs the app by itself", cluster="target")
 
 
 def not_in_git(on_talos: ClusterObjects) -> set[ObjectKey]:

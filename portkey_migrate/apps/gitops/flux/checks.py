@@ -48,7 +48,7 @@ def flux_pause_is_tolerated(context: Context) -> CheckResult:
     keys = map(ObjectKey.parse, inventory_of(context).deployed_by)
     resumed = [f"{key.kind} {key.name}" for key in keys if value_at(context.get(key.ref("source")).object, SUSPEND) is False]
     if not resumed:
-        return ok("Git resumes nothing that the move suspends", cluster="source")
+        return ok("no deployer of the app has `suspend: false`", cluster="source")
     fix = FileEdit(f"remove `suspend: false` from {', '.join(resumed)}: in Git, or on K3s if Git does not have it")
     what = f"{listed(resumed)} has `suspend: false`, so Flux would resume it during the move"
     return block(what, fix, cluster="source")
@@ -106,7 +106,7 @@ def _needs_are_met(context: Context) -> CheckResult:
         None, (context.get(on_talos.ref("target")).object or context.get(original.ref("source")).object for original, on_talos in keys)
     )
     results = (_is_usable(context, key, is_variables=key in variables_of(deployer)) for deployer in deployers for key in named_by(deployer))
-    return next((result for result in results if not result.passes), ok("nothing that Flux needs will be missing on Talos", cluster="target"))
+    return next((result for result in results if not result.passes), ok("no object that its deployers name was found missing", cluster="target"))
 
 
 def _is_usable(context: Context, key: ObjectKey, *, is_variables: bool) -> CheckResult:

@@ -182,7 +182,7 @@ def has_let_go(context: Context) -> CheckResult:
     applied = sorted(key for manifest in kustomizations if ObjectKey.of(manifest) in deleted for key in applied_by(manifest))
     if left := [str(key).replace("//", "/") for key in applied if key.kind != "Namespace" and _is_only_of_flux(key, context)]:
         return warn(f"What Flux has created on Talos stays there until you delete it: {', '.join(left)}", cluster="target")
-    return ok("no Kustomization on Talos would create the app again", cluster="target")
+    return ok("no Kustomization on Talos was found that deploys the app", cluster="target")
 
 
 def _is_only_of_flux(key: ObjectKey, context: Context) -> bool:

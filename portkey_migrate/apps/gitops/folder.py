@@ -73,6 +73,8 @@ class TalosFolder:
     of_the_owner: Collection[ObjectKey] = ()  # the objects and Helm releases that it deploys from the owner's files, as far as that is known
     has_root: bool = True  # False: K3s takes nothing from a Git repository, so the owner applies these files, as those of K3s
     advice: Sequence[str] = ()  # for the operator. Unlike the notes, it depends on this computer
+    counterparts: Mapping[ObjectKey, ObjectKey] = field(default_factory=dict)  # each deployer of K3s that Talos gets → its key there
+    left_out: Mapping[ObjectKey, str] = field(default_factory=dict)  # why Talos does not get the others
 
     @property
     def deploys(self) -> set[ObjectKey]:

@@ -3,7 +3,7 @@
 Collecting the objects of each component would miss some: kubectl keeps no list, and the CRDs of a chart can be in no release.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import chain
 from typing import Literal, NamedTuple
@@ -104,23 +104,6 @@ class Fates:
     def deployed_by(self, deployer: ObjectKey | None) -> list[ObjectKey]:
         """The objects of a Helm release or of a HelmRelease."""
         return self._by_release.get(deployer, [])
-
-    def obstacle_for_git(self, keys: Collection[ObjectKey], waiting: Collection[str]) -> str:
-        """Why GitOps on Talos must not deploy these objects; "" if it may. `waiting`: the apps that it must not start."""
-        for key in sorted(keys):
-            name = f"{short_kind(key)} {key.name}"
-            if key.kind in _PARENTS:
-                return f"it deploys {name}, which could start apps"
-            if key not in self.assignment.objects:
-                if key.kind in (*_RUNS_ONCE, "Endpoints", "Lease"):
-                    continue
-                return f"it deploys {name}, which K3s lacks"
-            fate, apps = self.of(key), self.assignment.places[key].apps
-            if fate is _MOVES and key.kind != "Namespace" and (late := sorted(set(waiting).intersection(apps))):
-                return f"it deploys objects of {late[0]}, which is not committed"
-            if not fate.suits_git or not fate.way:
-                return f"it deploys objects that stay on K3s, as {fate.reason}"
-        return ""
 
     # ---- what is not copied, whatever its content ----
 

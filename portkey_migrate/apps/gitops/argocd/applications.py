@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.apps.gitops.folder import json_pointer
+from portkey_migrate.apps.gitops.staying import obstacle_for_git
 from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.core.cluster.context import Context
@@ -46,7 +47,7 @@ def obstacle_of_copy(application: Object, assignment: Assignment, tasks: Iterabl
     own = [key for key in deployed if key in assignment.objects and assignment.deployers.source_of(key) == ObjectKey.of(application)]
     is_copied = bool(deployed) and deployed <= carried_settings(tasks)
     if fates is not None:
-        return fates.obstacle_for_git(deployed, waiting) if own or is_copied else "it deploys nothing on K3s"
+        return obstacle_for_git(fates, deployed, waiting) if own or is_copied else "it deploys nothing on K3s"
     passive = (key for key in own if key.kind not in (*DEPLOYER_KINDS, "ApplicationSet") and key not in assignment.index.workloads)
     of_apps = {key for key in passive if (apps := assignment.places[key].apps) and set(apps).isdisjoint(waiting)}
     return "" if deployed and deployed <= carried_settings(tasks) | of_apps else "the plan installs nothing with its values"

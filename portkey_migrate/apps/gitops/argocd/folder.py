@@ -63,6 +63,7 @@ class _Folder:
         self._apps = applications_of_apps(assignment, request.installed)
         self._parents = {key: found for key, found in self._of_k3s.items() if in_git(found, "Application") or in_git(found, "ApplicationSet")}
         self._notes = defaultdict[str, list[str]](list)
+        self._left_out: dict[ObjectKey, str] = {}
         self._releases = dict(self._find_releases())
         deploying = [self._known[key.kind, key.name] for key in (*self._apps, *self._releases)]
         self._repository = _repository(deploying, [*self._parents.values()]) or _repository([*self._of_k3s.values()], [])
@@ -85,6 +86,8 @@ class _Folder:
             elif key.name not in adopted:
                 wanted.add((key.kind, key.name))
         wanted.discard(("AppProject", "default"))
+        arriving = {*moved, *(key for key in self._of_k3s if (key.kind, key.name) in wanted)}
+        arriving.update(key for key in self._of_k3s if key._replace(namespace=self._namespace) in map(ObjectKey.of, sets))
         for manifest in self._of_talos.values():
             wanted -= {(entry["kind"], entry["name"]) for entry in in_git(manifest)}
         taken = {name for kind, name in wanted if kind == "Application"} | adopted | _names_of_the_owner(request.on_talos)
@@ -99,6 +102,8 @@ class _Folder:
             [key._replace(namespace=self._namespace) for key in moved if key.name in adopted],
             has_root=self._repository is not None,
             advice=advice_on_inline_settings(request.checkout, self._url) if self._lacks_settings else (),
+            counterparts={key: key._replace(namespace=self._namespace) for key in arriving},
+            left_out=dict.fromkeys(self._apps, "its app is not committed") | self._left_out,
         )
 
     def _copy_of(self, key: ObjectKey) -> Object | None:
@@ -127,7 +132,9 @@ class _Folder:
                 planned = {"metadata": {}, "spec": overridden_spec(manifest, overrides)}
                 self._known[key.kind, key.name] = copy if copy and names_a_cluster(copy) else planned
                 yield key, overrides
-            elif copy is None and (found or key not in self._parents or _deploys_workloads(manifest)):
+                continue
+            self._left_out[key] = reason
+            if copy is None and (found or key not in self._parents or _deploys_workloads(manifest)):
                 self._notes[f"Application of K3s that Talos does not get, because {reason}"].append(key.name)
 
     def _application_sets(self, moved: Collection[str]) -> Iterator[Object]:
@@ -148,6 +155,7 @@ class _Folder:
                 reason = "its inline settings can be secret"
                 self._lacks_settings = True
             if reason:
+                self._left_out[key] = reason
                 self._notes[f"ApplicationSet of K3s that Talos does not get, because {reason}"].append(key.name)
                 continue
             adopted = [other.name for other in generated if self._stays_generated(other, moved)]

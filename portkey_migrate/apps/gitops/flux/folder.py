@@ -7,7 +7,7 @@ from itertools import chain
 from typing import Any
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, needs_of, source_of
+from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, is_source, needs_of, source_of
 from portkey_migrate.apps.gitops.flux.on_talos import Kustomizations, OnTalos, is_our_patch
 from portkey_migrate.apps.gitops.flux.platform import new_releases
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder, advice_on_inline_settings, locate
@@ -64,15 +64,26 @@ class FluxFolder:
         of_the_owner.update(stored_release(self._assignment.objects[key]) for key in releases)
         # Flux would install them with the default account of their namespace, which such an owner has left without rights.
         platform = () if "serviceAccountName" in root else new_releases(self._request, of_the_owner)
+        needs = needs_of([of_k3s.key, *self.moving, *releases], self._assignment)
+        arriving = (key for key in (*of_the_owner, *needs) if key.kind == RELEASE or is_source(key))
         return TalosFolder(
             location,
             _manifest(of_k3s.manifest, of_k3s.key._replace(name=ROOT), {**root, "path": f"./{location.path}", "prune": False}),
             [*self._repository, *written, *platform],
             self._notes(),
-            (*filter(None, [self._source]), *needs_of([of_k3s.key, *self.moving, *releases], self._assignment), *with_inline),
+            (*filter(None, [self._source]), *needs, *with_inline),
             of_the_owner,
             advice=(*(advice_on_inline_settings(self._request.checkout, self._url or "") if with_inline else ()), *self._about_pruning()),
+            counterparts={key: key for key in arriving} | {key: moving.key_on_talos for key, moving in self.moving.items()},
+            left_out=dict(self._left_out()),
         )
+
+    def _left_out(self) -> Iterator[tuple[ObjectKey, str]]:
+        for key, kustomization in self._all.items():
+            reason = self._obstacles.get(key) or self._exclusion(kustomization) or "Talos has its own"
+            yield key, reason
+            for other in (other for other in kustomization.contents if other.kind == RELEASE):
+                yield other, kustomization.among.obstacles.get(other) or _reason_of(other, self._request.fates) or reason
 
     def _about_pruning(self) -> list[str]:
         names = [key.name for key, moving in self.moving.items() if value_at(moving.manifest, "spec.prune") and not moving.runs_apps]

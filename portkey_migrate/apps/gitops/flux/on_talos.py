@@ -11,6 +11,7 @@ from typing import Any
 from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, applied_by, is_source, needs_of
 from portkey_migrate.apps.gitops.folder import json_pointer
+from portkey_migrate.apps.gitops.staying import obstacle_for_git
 from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
@@ -122,7 +123,7 @@ class Kustomizations:
         if fates is not None:
             for key in (key for key in assignment.keys("platform", RELEASE) if key not in self.overrides):
                 deployed = fates.deployed_by(key)
-                self.obstacles[key] = fates.obstacle_for_git(deployed, ()) if deployed else "it deploys nothing on K3s"
+                self.obstacles[key] = obstacle_for_git(fates, deployed, ()) if deployed else "it deploys nothing on K3s"
             self.overrides |= {key: {} for key, obstacle in self.obstacles.items() if not obstacle}
         #: The installed apps whose release Flux takes over.
         self._taken_over = {name for name, keys in of_installed.items() if keys and self.overrides.keys() >= set(keys)}

@@ -7,7 +7,7 @@ from portkey_migrate.core.cluster.workloads import is_on, owner_of
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.data.volumes.separate_copies import folder_access, is_agent_above
 from portkey_migrate.inspection.assignment.objects import Object
-from portkey_migrate.inspection.nodes.machine_data import OF_LOCAL_PATH, MachineData
+from portkey_migrate.inspection.nodes.machine_data import MachineData, is_helper_of_local_path
 from portkey_migrate.inspection.storage.folder_access import host_path_accesses
 from portkey_migrate.inspection.storage.nfs import is_provisioner
 
@@ -20,7 +20,7 @@ def pods_in_folders(context: Context, inventory: AppInventory) -> Iterator[str]:
     own = {(member.namespace, pod["metadata"]["name"]) for member in inventory.members for pod in context.pods(member.ref("source"))}
     for pod in pods:
         namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
-        if (namespace, name) not in own and not is_finished(pod) and not name.startswith(OF_LOCAL_PATH):
+        if (namespace, name) not in own and not is_finished(pod) and not is_helper_of_local_path(pod):
             yield from _mounts(f"Pod {namespace}/{name}", " ".join(owner_of(pod)), pod["spec"], str(pod["spec"].get("nodeName")), inventory)
 
 

@@ -10,11 +10,12 @@ from functools import cached_property
 from typing import Any, NamedTuple, Protocol
 
 from portkey_migrate.core.cluster.context import is_finished, is_node_ready
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_copy_pod
+from portkey_migrate.core.cluster.names import MADE_BY, MADE_BY_FIELD, is_copy_pod
 from portkey_migrate.core.cluster.selectors import node_labels, selects_node
 from portkey_migrate.core.cluster.workloads import TEMPLATES, is_on, node_folders
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Plan, value_at
+from portkey_migrate.core.model.kind_names import kind_name_of
 from portkey_migrate.core.model.relocation import FOLDER_CLAIM
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import published_addresses
@@ -30,6 +31,7 @@ _CEPH_DAEMONS = ("rook-ceph-osd", "rook-ceph-mon")  # values of the label `app`
 #: Kept files are older versions of the files in the volume beside them, and end with the same machine.
 #: A relocation has claims for an older copy, and for the folder that the claim of the app has too.
 _COPIES = re.compile(rf"pm-trial-.*|pm-kept-.*|{FOLDER_CLAIM}.*|volsync-.*-(src|dest|cache)")
+_OF_VOLSYNC = ("ReplicationSource", "ReplicationDestination")
 #: Folders of the platform, with all below them. What Longhorn and Rook keep in theirs is found by their volumes and daemons.
 _PLATFORM_FOLDERS = (
     "/bin",
@@ -67,8 +69,7 @@ _PLATFORM_FOLDERS = (
 )
 #: Monitoring agents and CSI drivers mount these as a whole. A folder below one of them can hold data.
 _SYSTEM_ROOTS = ("", "/etc", "/usr", "/var", "/var/lib", "/var/lib/docker", "/var/lib/rancher", "/var/lib/rancher/k3s")
-#: Begins the names of the Pods with which the provisioner of local-path creates or deletes the folder of a volume.
-OF_LOCAL_PATH = "helper-pod-"
+_OF_LOCAL_PATH = ("helper-pod-create-", "helper-pod-delete-")  # facts/k3s#local-volumes
 _NOT_FILES = ("Socket", "CharDevice", "BlockDevice")  # types of a hostPath
 
 
@@ -147,7 +148,7 @@ class MachineData:
             owners = {owner["kind"] for owner in claims.get(name, {}).get("ownerReferences") or ()}
             is_discarded = (value_at(volume, "status.phase"), value_at(volume, "spec.persistentVolumeReclaimPolicy")) == ("Released", "Delete")
             # An ephemeral claim ends with its Pod in any case.
-            if "Pod" in owners or is_discarded or _COPIES.fullmatch(str(reference.get("name"))):
+            if "Pod" in owners or is_discarded or self._is_second_copy(str(reference.get("name")), claims.get(name)):
                 continue
             place, machines = self._place_of(volume)
             claim = f"{reference.get('namespace')}/{reference.get('name')}"
@@ -159,6 +160,19 @@ class MachineData:
             else:
                 what = f"PV {name}{place}" + (f", whose PVC {claim} was deleted" if reference else "")
                 yield Data(VOLUMES, name, what, machines, name, replicas=replicas, is_on_ceph=is_on_ceph)
+
+    def _is_second_copy(self, claim: str, metadata: Object | None) -> bool:
+        """Whether a claim has only a copy. Of a deleted one, only the name is left. An app can run on the claim into which VolSync has restored."""
+        if not _COPIES.fullmatch(claim):
+            return False
+        if metadata is None:
+            return True
+        if claim.startswith("pm-"):
+            return MADE_BY in (metadata.get("annotations") or {})
+        is_of_volsync = any(kind_name_of(owner) in _OF_VOLSYNC for owner in metadata.get("ownerReferences") or ())
+        workloads = (owner for owner in self.owners if owner.namespace == metadata["namespace"] and not owner.what.startswith("Pod "))
+        volumes = (volume for owner in workloads for volume in owner.spec.get("volumes") or ())
+        return is_of_volsync and all(value_at(volume, "persistentVolumeClaim.claimName") != claim for volume in volumes)
 
     def machines_by_claim(self) -> dict[str, frozenset[str]]:
         """The machines with the volume of each claim, also of those that have only copies."""
@@ -217,7 +231,7 @@ class MachineData:
         return list(self._read_owners(self.side))
 
     def _read_owners(self, side: str) -> Iterator[PodOwner]:
-        pods = [pod for pod in self.cluster.list(side, "Pod") if not ObjectMeta(pod).name.startswith(OF_LOCAL_PATH) and not is_copy_pod(pod)]
+        pods = [pod for pod in self.cluster.list(side, "Pod") if not is_helper_of_local_path(pod) and not is_copy_pod(pod)]
         owned: set[int] = set()
         by_creator = grouped(((ObjectMeta(pod).namespace, *creator), pod) for pod in pods for creator in _creators(pod))
         for kind, path in TEMPLATES.items():
@@ -300,6 +314,11 @@ class MachineData:
     def _nodes(self) -> Mapping[str, Object]:
         deleted = {self.also: {"metadata": {"name": self.also, "labels": {"kubernetes.io/hostname": self.also}}}} if self.also else {}
         return deleted | {ObjectMeta(node).name: node for node in self.cluster.list(self.side, "Node")}
+
+
+def is_helper_of_local_path(pod: Object) -> bool:
+    """Whether the provisioner has started a Pod to create or delete the folder of a volume."""
+    return ObjectMeta(pod).name.startswith(_OF_LOCAL_PATH) and not pod["metadata"].get("ownerReferences")
 
 
 def data_folders(pod_spec: Object) -> list[str]:

@@ -5,12 +5,14 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Volume
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.plan.entries.migration import LeaveBehindEntry
 from portkey_migrate.moves.registry import check_by_id
 from tests.machines.k3s.three_servers import NODE, SERVERS, Home, pod, server
+from tests.support.manifests import manifest
 from tests.support.speedtest import INVENTORY, make_object
 
 ADDRESS = "192.168.0.13"  # of metal2
@@ -52,6 +54,11 @@ def owned_claim(kind):
     return make_object("PersistentVolumeClaim", "data", "notes", owner=(kind, "owner"), spec={"volumeName": "pvc-1"})
 
 
+def named_like_a_copy(name, **metadata):
+    return [local("metal2", claim=name), manifest(f"PersistentVolumeClaim/notes/{name}", {"volumeName": "pvc-1"}, **metadata)]
+
+
+RESTORE = named_like_a_copy("volsync-notes-dest", owner=manifest("ReplicationDestination/notes/notes"))
 NFS_SERVER = [service(selector={"app": "nfs"}), workload(name="nfs", labels={"app": "nfs"}, **on("metal2"))]
 SLICE = make_object("EndpointSlice", "nfs", "notes", endpoints=[{"addresses": [ADDRESS]}])
 SLICE["metadata"]["labels"] = {"kubernetes.io/service-name": "nfs"}
@@ -96,6 +103,10 @@ LOST = {
     "folder of a CronJob": ([workload(folder("/backup"), kind="CronJob")], "/backup of CronJob notes/web"),
     "folder of a DaemonSet below /etc": ([workload(folder("/etc/pihole"), kind="DaemonSet")], "/etc/pihole"),
     "folder in K3s' storage": ([pod("files", volumes=[folder("/var/lib/rancher/k3s/storage/x")])], "Pod files/files"),
+    "claim that is named like one of VolSync": (named_like_a_copy("volsync-notes-dest"), "PVC notes/volsync-notes-dest"),
+    "claim that is named like a trial": (named_like_a_copy("pm-trial-results"), "PVC notes/pm-trial-results"),
+    "restore that an app mounts": ([*RESTORE, workload({"persistentVolumeClaim": {"claimName": "volsync-notes-dest"}})], "volsync-notes-dest"),
+    "folder of a Pod that is named like a helper": ([pod("helper-pod-of-mine", volumes=[folder("/srv/files")])], "/srv/files"),
     "NFS by address": ([nfs(ADDRESS)], f"PVC notes/data on NFS ({ADDRESS}:/export)"),
     "NFS by the address of K3s": ([nfs("192.168.0.100")], "on NFS"),
     "NFS by the node's name": ([nfs("Metal2.lan")], "on NFS (Metal2.lan:/export)"),
@@ -119,6 +130,9 @@ HARMLESS = {
     "platform": [workload(*map(folder, ("/", "/var/log/pods", "/run/k3s", "/var/lib/kubelet/plugins", "/opt/cni/bin")), kind="DaemonSet")],
     "socket": [workload(folder("/opt/agent.sock", type="Socket"))],
     "volume of a trial restore": [local("metal2", claim="pm-trial-0123456789")],
+    "restore that no app mounts": RESTORE,
+    "kept files": named_like_a_copy("pm-kept-data", annotations={MADE_BY: "1.1"}),
+    "helper of local-path": [manifest("Pod/kube-system/helper-pod-create-pvc-1", {"nodeName": "metal2", "volumes": [folder("/srv/storage")]})],
     "ephemeral claim": [local("metal2"), owned_claim("Pod")],
     "cache of VolSync": [local("metal2", claim="volsync-src-notes-cache")],
     "volume that is being deleted": [local("metal2", phase="Released", persistentVolumeReclaimPolicy="Delete")],

@@ -98,6 +98,10 @@ def look(clusters):  # noqa: F811 - a fixture
         ("", "/tmp/metrics/gauge_livesum_17.db", LATER, "ok"),  # noqa: S108 - a path in a container
         ("", "/app/reports/summary_2026.db", LATER, "block"),
         ("", "/app/state/cache.sqlite", LATER, "block"),
+        ("", "/var/lib/ntfy/cache.db", LATER, "block"),
+        ("", "/app/tmp/cache.db", LATER, "ok"),
+        ("", "/app/aliases.db", LATER, "block"),
+        ("", "/etc/aliases.db", AT_START, "ok"),
         ("", "/app/plugins/votes/votes.sqlite", LATER, "block"),
         ("sessions:/sessions", "/sessions/whatsapp.db", AT_START, "block"),
         ("", "/usr/local/lib/node_modules/app/app.db", LATER, "block"),
@@ -112,6 +116,8 @@ def look(clusters):  # noqa: F811 - a fixture
         ("", "/notes.json", LATER, "block"),
         ("", "/srv/wiki/page.md", LATER, "block"),
         ("", "/home/node/.mongodb/mongosh/config", LATER, "warn"),
+        ("", "/.mongodb/mongosh/config", LATER, "warn"),
+        ("", "/app/.state/orders.json", LATER, "block"),
     ],
 )
 def test_place_name_and_time_of_a_file_decide(look, mount, path, written, verdict):

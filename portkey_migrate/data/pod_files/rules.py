@@ -29,10 +29,11 @@ _SCRATCH_FILE = re.compile(
 )
 _DATA_WORDS = {"data", "datadir", "appdata", "config", "db", "database", "storage", "upload", "uploads", "media", "backup", "backups"}
 _DATABASE_FILE = re.compile(rf"\.({'|'.join(_DATABASE_ENDINGS)})(-wal)?$")
-_CACHE_FILE = re.compile(r"/(cache|aliases)\.db[^/]*$")
+_MAIL_ALIASES = ("/etc/aliases.db", "/etc/mail/aliases.db")  # `newaliases` builds them from a text file
 #: A cache, and the metrics of Prometheus' Python client. An app's own database can have such a name, so it counts only in a scratch directory.
-_SCRATCH_DATABASE = re.compile(r"/cache\.sqlite[^/]*$|/(counter|gauge_[a-z]+|histogram|summary)_[\w-]+\.db$")
+_SCRATCH_DATABASE = re.compile(r"/cache\.(db|sqlite)[^/]*$|/(counter|gauge_[a-z]+|histogram|summary)_[\w-]+\.db$")
 _FOLDER_IN_A_HOME = re.compile(r"/(?:root|home/[^/]+)/\.(?:config/|local/share/)?([^/]+)/")
+_HIDDEN_IN_A_HOME = re.compile(r"/(root|home/[^/]+)/\.")
 _KEY_FILE = re.compile(r"(?<![a-z])(key|secret)s?(?![a-z])", re.IGNORECASE)
 #: Sidecars that fill a volume from ConfigMaps or from Git.
 _SYNCS_FILES = re.compile("k8s-sidecar|git-sync|config-reloader")
@@ -44,7 +45,7 @@ def judge(container: Container, file: File) -> Verdict:
     mount = container.mount_of(file.path)
     folder = dirname(file.path)
     is_database = bool(_DATABASE_FILE.search(file.path)) and not _is_cache(folder, mount)
-    is_cache = _CACHE_FILE.search(file.path) or (is_scratch(folder, mount) and _SCRATCH_DATABASE.search(file.path))
+    is_cache = file.path in _MAIL_ALIASES or (is_scratch(folder, mount) and _SCRATCH_DATABASE.search(file.path))
     if is_cache or (not is_database and (is_scratch(folder, mount) or _SCRATCH_FILE.search(file.path))):
         return "no data"
     if is_database or _is_in_own_folder(container, file):
@@ -59,9 +60,14 @@ def judge(container: Container, file: File) -> Verdict:
         return "no data"
     if is_rendered:  # the next start would make another key
         return "doubtful" if _KEY_FILE.search(basename(file.path)) else "no data"
-    # Shells and command-line clients leave their settings in hidden files.
-    is_from_use = file.size and not container.is_from_start(file) and "/." not in file.path
+    is_from_use = file.size and not container.is_from_start(file) and not _is_hidden_in_a_home(container, file)
     return "data" if mount.kind != OWN_FILES or data_folder(folder) or is_from_use else "doubtful"
+
+
+def _is_hidden_in_a_home(container: Container, file: File) -> bool:
+    """Whether a file is where shells and command-line clients leave their settings. A user without an entry in /etc/passwd has the home `/`."""
+    home = container.program.variables.get("HOME", "").rstrip("/")
+    return bool(_HIDDEN_IN_A_HOME.match(file.path)) or file.path.startswith(f"{home}/.")
 
 
 def _is_in_own_folder(container: Container, file: File) -> bool:

@@ -14,7 +14,7 @@ from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.planning.files.files import memory_lines
 from tests.data.test_pod_files import AT_START, LATER, NO_SHELL, listing, timestamp
 from tests.support.accepting import accepting
-from tests.support.manifests import workload
+from tests.support.manifests import manifest, workload
 from tests.support.speedtest import clusters, pod  # noqa: F401 - a fixture
 
 SNAPSHOT = listing(f"file 9 {LATER} /data/dump.rdb")
@@ -149,3 +149,10 @@ def test_init_asks_about_a_server_whose_keys_no_claim_gets(container, is_asked):
     shop = workload("Deployment/shop/shop", pods={"initContainers": [{"name": "c", "image": "redis", "restartPolicy": "Always", **container}]})
     lines = memory_lines(propose(ClusterObjects.from_manifests([shop])), "shop")
     assert yaml.safe_load("\n".join(lines)) == ({"in-memory": {"shop": {"decide": ["cache", "data"]}}} if is_asked else None)
+
+
+def test_init_asks_only_about_the_workload_of_an_operator_that_has_the_server():
+    oven = manifest("Oven.ovens.example.org/oven/oven")
+    parts = [workload("Deployment/oven/oven-web", image="redis:7", owner=oven), workload("StatefulSet/oven/oven-db", image="postgres:17", owner=oven)]
+    lines = memory_lines(propose(ClusterObjects.from_manifests([oven, *parts])), "oven")
+    assert yaml.safe_load("\n".join(lines)) == {"in-memory": {"oven-web": {"decide": ["cache", "data"]}}}

@@ -2,7 +2,8 @@
 
 import re
 
-from portkey_migrate.core.cluster.programs import Program
+from portkey_migrate.core.cluster.programs import Program, programs_of
+from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.data.pod_files.containers import is_within
 from portkey_migrate.inspection.assignment.assignment import Assignment
 
@@ -60,12 +61,18 @@ def likely_folders(program: Program) -> list[str]:
 
 def workloads_to_decide(assignment: Assignment, app: str) -> list[str]:
     """The names that `migrate init` writes under `in-memory`. For an operator's object it is that of the workload which owns the Pods."""
+    index = assignment.index
     names = []
     for workload in assignment.apps[app].workloads:
-        if any(is_server(program) and may_lose_keys(program) for program in assignment.programs_of(workload)):
-            created = assignment.index.children.get(workload, ())
-            names += [key.name for key in created if key.kind in ("Deployment", "StatefulSet")] or [workload.name]
+        if any(map(_needs_a_decision, assignment.programs_of(workload))):
+            created = (key for key in index.children.get(workload, ()) if key.kind in ("Deployment", "StatefulSet"))
+            programs = {key.name: programs_of(pod_spec(key.kind, index.objects[key]), index.entries(key.namespace)) for key in created}
+            names += [name for name, own in programs.items() if any(map(_needs_a_decision, own))] or [workload.name]
     return names
+
+
+def _needs_a_decision(program: Program) -> bool:
+    return is_server(program) and may_lose_keys(program)
 
 
 def _lasts(program: Program, folder: str) -> bool:

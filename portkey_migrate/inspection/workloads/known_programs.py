@@ -63,6 +63,8 @@ def serves_dns_at_its_node(app: AssignedApp, assignment: Assignment) -> bool:
 #: Programs of which only one cluster may run one, by a part of their image's name, and what happens otherwise.
 SINGLE = {
     "external-dns": "two of them overwrite each other's DNS records",
+    "ddclient": "two of them overwrite each other's DNS records",
+    "ddns": "two of them overwrite each other's DNS records",  # before the tunnel, because of images such as `cloudflareddns`
     "cloudflared": "the tunnel sends requests to any cluster that is connected",
     "tailscale/tailscale": "its key belongs to one device",
     "zerotier": "it is one member of its network",
@@ -70,8 +72,6 @@ SINGLE = {
     "actions-runner": "GitHub gives a job to any runner",
     "gitlab-runner": "GitLab gives a job to any runner",
     "alertmanager": "two of them send each alert twice",
-    "ddclient": "two of them overwrite each other's DNS records",
-    "ddns": "two of them overwrite each other's DNS records",
 }
 #: Images that are named after such a program, and only watch it or pass on what it sends.
 _COMPANIONS = re.compile(r"exporter|reloader|alertmanager[-_](bot|discord|ntfy|gotify|webhook)")

@@ -103,6 +103,10 @@ def test_sidecar_that_must_not_run_twice_decides_the_method(place, container, me
     assert proposal(workload(SHOP, pods=beside(place, container))).method == method
 
 
+def test_updater_of_dns_records_is_not_called_a_tunnel():
+    assert proposal(workload(SHOP, image="ghcr.io/hotio/cloudflareddns")).reason == "two of them overwrite each other's DNS records"
+
+
 def test_plan_that_runs_such_a_sidecar_twice_is_refused(clusters):  # noqa: F811 - a fixture
     clusters.source.put(workload("Deployment/speedtest/speedtest", pods=beside("sidecar", {"image": "tailscale/tailscale"})))
     result = check_by_id("app-keeps-no-data").run(clusters.context())

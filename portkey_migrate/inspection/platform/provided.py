@@ -3,7 +3,7 @@
 Only a look at the whole plan counts on them, through `Context.tasks_ahead`. A move has none, so it is blocked by whatever is still missing.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import chain
 
 from portkey_migrate.core.cluster.context import Context
@@ -14,8 +14,9 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.known_products import of_driver, products_of_kind
 from portkey_migrate.core.model.results import CheckResult, block, skip
-from portkey_migrate.inspection.platform.components import installs
+from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.inspection.platform.planned_copy import with_copies
+from portkey_migrate.systems import helm
 
 _ON_K3S = ("prepared", "quiesced", EXPORTED)  # the states of an app before it needs Talos, if everything moves at once
 
@@ -55,19 +56,37 @@ def task_for_method(tasks: Sequence[Task], method: str) -> str:
 def task_for_kind(tasks: Sequence[Task], name: str) -> str:
     """The task that copies the definition of a kind, or installs the product that has it."""
     group, kind = group_and_kind(name)
+    words = _words_of(f"{kind}.{group}")
+    copying = (task.name for task in tasks if _copies_definition(task, group, kind))
+    return next(copying, "") or next((task.name for task in tasks if provides(task, words)), "")
+
+
+def _copies_definition(task: Task, group: str, kind: str) -> bool:
+    """Only the names of CRDs are known, and a plural can be irregular. The copy of the platform takes those of a group together."""
+    names = (key.name.partition(".") for key in map(ObjectKey.parse, task.copies) if key.kind == "CustomResourceDefinition")
+    copied = {plural for plural, _, its_group in names if its_group == group}
     stem = kind.lower().removesuffix("y")
-    plurals = {f"{stem}{ending}.{group}" for ending in ("", "s", "es", "ys", "ies")}
-    copying = (task.name for task in tasks if any(ObjectKey.parse(copy).name in plurals for copy in task.copies))
-    return next(copying, "") or task_for_product(tasks, f"{kind}.{group}")
+    return bool(copied) if task.method == COPY_PLATFORM else any(stem + ending in copied for ending in ("", "s", "es", "ys", "ies"))
+
+
+def provides(task: Task, words: Collection[str]) -> bool:
+    """Whether a task is named `install-WORD`, or installs a chart with exactly such a name. `install-traefik-forward-auth` provides no Traefik."""
+    charts = (installation.repository_and_chart[1] for installation in helm.installations(task.commands.run))
+    return any(task.name in (f"install-{word}", f"carry-{word}") for word in words) or any(chart in words for chart in charts)
 
 
 def task_for_product(tasks: Sequence[Task], name: str) -> str:
-    """`name`: of a kind or a driver, with its domain. An unknown product is taken to be named after that domain."""
+    """`name`: of a group or a driver. The name of a copied workload counts too, so the result may only postpone a check."""
+    words = _words_of(name)
+    return next((task.name for task in tasks if provides(task, words) or _copies_product(task, name, words)), "")
+
+
+def _words_of(name: str) -> list[str]:
+    """The names of the products that have a kind, a group or a driver. An unknown product is taken to be named after its domain."""
     of_volumes, _ = of_driver(name)
-    words = [] if name.endswith("k8s.io") else name.split(".")[-2:-1]
     if known := [of_volumes] if of_volumes is not None else products_of_kind(name):
-        words = [*chain.from_iterable(product.words for product in known)]
-    return next((task.name for task in tasks if any(installs(task, word) for word in words) or _copies_product(task, name, words)), "")
+        return [*chain.from_iterable(product.words for product in known)]
+    return [] if name.endswith("k8s.io") else name.split(".")[-2:-1]
 
 
 def _copies_product(task: Task, name: str, words: Sequence[str]) -> bool:
@@ -89,7 +108,7 @@ def task_for_class(context: Context, kind: str, name: str) -> str:
 
 def task_for_pool(tasks: Sequence[Task]) -> str:
     """The task that gives Talos addresses for its Services."""
-    with_pool = (task for task in tasks if installs(task, "metallb") or "ciliumloadbalancerippool" in str(task.commands.done))
+    with_pool = (task for task in tasks if provides(task, ["metallb"]) or "ciliumloadbalancerippool" in str(task.commands.done))
     return next((task.name for task in with_pool), "")
 
 

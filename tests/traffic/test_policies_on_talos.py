@@ -107,6 +107,15 @@ def test_policy_from_git_is_changed_there_and_in_the_copy_on_talos():
     assert fix.count("patch networkpolicy guard") == 1
 
 
+def test_other_program_of_the_cilium_project_enforces_no_policy(tmp_path):
+    home = beside_shop(policy("ingress", "192.0.2.0/24", TRAEFIK), target=plugin("quay.io/cilium/tetragon:v1.6.0"))
+    assert home.check(CHECK).values["loss"] == "app/wiki:policies"
+    home = all_at_once(home, tmp_path)
+    install = Task("install-cilium-tetragon", "run", commands=Commands((("helm", "install", "tetragon", "cilium/tetragon"),)))
+    home.plan = replace(home.plan, tasks={install.name: install})
+    assert home.check(CHECK).values["loss"] == "app/wiki:policies"
+
+
 def test_cilium_that_the_plan_will_install_counts_with_its_values(tmp_path):
     guard = policy("egress", "0.0.0.0/0")
     home = all_at_once(beside_shop(guard, BINDING), tmp_path)

@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Plan, Task
-from portkey_migrate.inspection.network.plugins import CILIUM, cilium_settings, enforcer_in, policy_enforcer
+from portkey_migrate.inspection.network.plugins import CILIUM, ENFORCERS, cilium_settings, policy_enforcer
+from portkey_migrate.inspection.platform.provided import provides
 from portkey_migrate.systems.k3s.node_options import options_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of
 
@@ -50,10 +51,15 @@ def _running(context: Context, side: str) -> Enforcement | None:
 
 def _of_tasks(tasks: Iterable[Task], plan: Plan) -> Enforcement | None:
     for task in tasks:
-        commands = [words for words in task.commands.run if enforcer_in(words)]
-        if program := enforcer_in([task.name, *map(" ".join, commands)]):
-            return Enforcement(program, " ".join(_match_mode(words, plan) for words in commands))
+        if program := next((program for program in ENFORCERS if _installs(task, program)), ""):
+            return Enforcement(program, " ".join(_match_mode(words, plan) for words in task.commands.run))
     return None
+
+
+def _installs(task: Task, program: str) -> bool:
+    """A command counts too, as in `cilium install` or `helm upgrade --install calico`."""
+    pairs = ({first.removeprefix("--"), second} for words in task.commands.run for first, second in pairwise(words))
+    return provides(task, [program]) or {"install", program} in pairs
 
 
 def _match_mode(command: Sequence[str], plan: Plan) -> str:
@@ -71,4 +77,5 @@ def _of_machines(plan: Plan) -> Enforcement:
     """A machine configuration can have the manifests of a network plugin, or turn on the policies of Flannel."""
     text = str([documents_of(machine, plan) for machine in plan.nodes.values()])
     mode = re.search(r"policy-cidr-match-mode: ([\"\w ]+)", text)
-    return Enforcement("Flannel" if "'kubeNetworkPoliciesEnabled': True" in text else enforcer_in([text]), mode[1] if mode else "")
+    named = next((program for program in ENFORCERS if program in text), "")
+    return Enforcement("Flannel" if "'kubeNetworkPoliciesEnabled': True" in text else named, mode[1] if mode else "")

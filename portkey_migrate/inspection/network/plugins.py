@@ -1,17 +1,25 @@
-"""Which network plugin a cluster has, as the images of its DaemonSets show."""
+"""Which network plugin a cluster has, as the containers of its DaemonSets show."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.programs import programs_of
+from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.model.relays import OF_ONE_POD
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 
 CILIUM = "cilium"
-#: Words in the images of the programs that enforce NetworkPolicies.
-_ENFORCERS = (CILIUM, "calico", "kube-router", "kube-network-policies", "antrea", "kube-ovn", "weave-npc")
+#: The programs that enforce NetworkPolicies, each with the names of its agent's container or image. Tetragon has an image below `cilium/` too.
+ENFORCERS = {
+    CILIUM: ("cilium", "cilium-agent", "cilium-cilium"),
+    "calico": ("calico", "calico-node"),
+    "kube-router": ("kube-router",),
+    "kube-network-policies": ("kube-network-policies",),
+    "antrea": ("antrea-agent",),
+    "kube-ovn": ("kube-ovn",),
+    "weave-npc": ("weave-npc",),
+}
 #: No policy matches a label of a Pod that begins in one of these ways (facts/cilium#labels-that-policies-do-not-see).
 UNSEEN_BY_CILIUM = (
     *(*OF_ONE_POD, "pod-template-hash", "pod-template-generation", "controller-revision-hash"),
@@ -25,15 +33,10 @@ def policy_enforcer(context: Context, side: str) -> str | None:
     daemon_sets = readable(context, side, "DaemonSet")
     if daemon_sets is None:
         return None
-    images = []
+    names: set[str] = set()
     for found in daemon_sets:
-        images += [program.image for program in programs_of(pod_spec("DaemonSet", found))]
-    return enforcer_in(images)
-
-
-def enforcer_in(texts: Sequence[str]) -> str:
-    """The program for NetworkPolicies that images or commands name; "" if there is none."""
-    return next((word for word in _ENFORCERS if any(word in text for text in texts)), "")
+        names.update(*((program.name, program.short_image) for program in running_programs(pod_spec("DaemonSet", found))))
+    return next((enforcer for enforcer, agents in ENFORCERS.items() if names.intersection(agents)), "")
 
 
 def cilium_settings(context: Context, side: str) -> Mapping[str, str]:

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping
 
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ENTRANCE
-from portkey_migrate.core.cluster.selectors import selects_labels
+from portkey_migrate.core.cluster.names import ENTRANCE, ENTRANCE_LABEL
+from portkey_migrate.core.cluster.selectors import selector_keys, selects_labels
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model.results import CheckResult
@@ -16,6 +16,14 @@ from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.systems.cilium import EGRESS_GATEWAYS, POLICY_ENFORCEMENT
 
 _NAMESPACE = "io.kubernetes.pod.namespace"
+_OF_NAMESPACE = "io.cilium.k8s.namespace.labels."
+#: The labels by which Cilium knows the Pods of the entrance.
+_OF_THE_ENTRANCE = {
+    ENTRANCE_LABEL: "true",
+    _NAMESPACE: ENTRANCE,
+    f"{_OF_NAMESPACE}kubernetes.io/metadata.name": ENTRANCE,
+    "io.cilium.k8s.policy.cluster": "default",
+}
 #: A rule for `ingress` that admits the entrance.
 FROM_THE_ENTRANCE = f"- fromEndpoints: [matchLabels: {{{_NAMESPACE}: {ENTRANCE}}}]"
 
@@ -33,12 +41,30 @@ def refuses_the_entrance(specs: list[Object]) -> bool:
 
 
 def _may_admit_the_entrance(rule: Object) -> bool:
-    """A selector for Pods means those of the policy's namespace, unless it has a term for the namespace."""
     if not any(key.startswith("from") for key in rule):
         return bool(rule.get("toPorts"))
-    terms = (term for peer in rule.get("fromEndpoints") or () for term in peer.get("matchExpressions") or ())
-    is_for_namespaces = any("namespace" in term["key"] and term["operator"] != "In" for term in terms)
-    return ENTRANCE in str(rule) or is_for_namespaces or not {"all", "cluster"}.isdisjoint(rule.get("fromEntities") or ())
+    return _selects_the_entrance(rule) or not {"all", "cluster"}.isdisjoint(rule.get("fromEntities") or ())
+
+
+def admits_the_entrance(policy: Object) -> bool:
+    """Whether a policy of Cilium has a rule for the Pods of the entrance, and denies nobody. A policy of another plugin is not understood."""
+    specs = (policy.get("spec") or {}, *(policy.get("specs") or ()))
+    rules = (rule or {} for spec in specs for rule in spec.get("ingress") or ())
+    return any(map(_selects_the_entrance, rules)) and not any(spec.get("ingressDeny") for spec in specs)
+
+
+def _selects_the_entrance(rule: Object) -> bool:
+    """A selector for Pods means those of the policy's namespace, unless it has a term for the namespace."""
+    peers = map(_without_sources, rule.get("fromEndpoints") or ())
+    of_any_namespace = (peer for peer in peers if any(key.startswith((_NAMESPACE, _OF_NAMESPACE)) for key in selector_keys(peer)))
+    return any(selects_labels(peer, _OF_THE_ENTRANCE) for peer in of_any_namespace)
+
+
+def _without_sources(selector: Object) -> Object:
+    """A key can begin with the source of its label, as in `k8s:app`."""
+    labels = {key.rpartition(":")[2]: value for key, value in (selector.get("matchLabels") or {}).items()}
+    terms = [{**term, "key": term["key"].rpartition(":")[2]} for term in selector.get("matchExpressions") or ()]
+    return {"matchLabels": labels, "matchExpressions": terms}
 
 
 def lost_restrictions(context: Context) -> Iterator[CheckResult]:

@@ -170,7 +170,7 @@ def test_policies_of_several_stand_ins_are_named_in_one_sentence(home):
     assert [message.count(words) for words in ("would keep nobody out", "shop/guard", "blog/guard", "app/shop", "app/blog")] == [1] * 5
 
 
-@pytest.mark.parametrize(("admitted", "verdict"), [("blog", "warn"), ("pm-entrance", "ok")])
+@pytest.mark.parametrize(("admitted", "verdict"), [("blog", "warn"), ("pm-entrance", "ok"), ("rpm-entrance", "warn")])
 def test_policy_of_a_network_plugin_has_to_admit_the_entrance(home, admitted, verdict):
     spec = {"endpointSelector": SELECTOR, "ingress": [{"fromEndpoints": [{"matchLabels": {"k8s:io.kubernetes.pod.namespace": admitted}}]}]}
     home.source.put({**make_object("CiliumNetworkPolicy", "guard", "shop", spec=spec), "apiVersion": "cilium.io/v2"})
@@ -183,11 +183,20 @@ def test_policy_of_a_network_plugin_has_to_admit_the_entrance(home, admitted, ve
 FROM_BLOG = {"fromEndpoints": [{"matchLabels": {"k8s:io.kubernetes.pod.namespace": "blog"}}]}
 
 
+def from_namespaces(operator, *values, **labels):
+    term = {"key": "k8s:io.kubernetes.pod.namespace", "operator": operator, "values": list(values)}
+    return {"ingress": [{"fromEndpoints": [{"matchLabels": labels, "matchExpressions": [term]}]}]}
+
+
 @pytest.mark.parametrize(
     ("spec", "is_refused"),
     [
         ({"ingress": [FROM_BLOG]}, True),
         ({"ingress": [{}]}, True),
+        (from_namespaces("Exists"), False),
+        (from_namespaces("Exists", app="prometheus"), True),
+        (from_namespaces("In", "blog", "pm-entrance"), False),
+        (from_namespaces("NotIn", "pm-entrance"), True),
         ({"ingress": [FROM_BLOG, *yaml.safe_load(FROM_THE_ENTRANCE)]}, False),
         ({"ingress": [FROM_BLOG, {"fromEntities": ["cluster"]}]}, False),
         ({"ingress": [{"toPorts": [{"ports": [{"port": "80"}]}]}]}, False),

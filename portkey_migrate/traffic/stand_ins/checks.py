@@ -21,7 +21,7 @@ from portkey_migrate.inspection.network.network_policies import restricts_caller
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.nodes.placement import places_of
 from portkey_migrate.systems.kube.clients import KUBECTL
-from portkey_migrate.traffic.cilium_policies import FROM_THE_ENTRANCE, refuses_the_entrance, specs_for
+from portkey_migrate.traffic.cilium_policies import FROM_THE_ENTRANCE, admits_the_entrance, refuses_the_entrance, specs_for
 from portkey_migrate.traffic.refresh.discovery import changes_of
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
 from portkey_migrate.traffic.relays.policies import plugin_policies, policies_for
@@ -94,7 +94,7 @@ def _policies_against_the_entrance(context: Context) -> Iterator[CheckResult]:
         names = [*dict.fromkeys(f"{key.namespace}/{key.name}" for key in refusing)]
         what = f"CiliumNetworkPolicy {listed(names)} refuses the entrance, through which users and callers of the other cluster reach the app"
         yield report(context, "policy-peers", names, what, [FileEdit("add this rule to its `ingress`:"), *file_lines(FROM_THE_ENTRANCE)])
-    elif policies := [f"{key.kind.partition('.')[0]} {key.name}" for key, policy in of_plugins.items() if ENTRANCE not in str(policy)]:
+    elif policies := [f"{key.kind.partition('.')[0]} {key.name}" for key, policy in of_plugins.items() if not admits_the_entrance(policy)]:
         what = f"{listed(policies)} may refuse the entrance, through which users and callers of the other cluster reach the app"
         yield warn(what, f"if that policy limits who reaches the app, let it admit the Pods of namespace {ENTRANCE}")
 

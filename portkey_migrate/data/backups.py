@@ -37,6 +37,7 @@ from portkey_migrate.inspection.assignment.deployers import deployer_of
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.platform.provided import task_for_class
+from portkey_migrate.inspection.storage.provisioners import is_csi_driver
 from portkey_migrate.inspection.storage.schedules import scheduled_runs
 from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -335,6 +336,6 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
     ):
         chosen = spec_of_copy({"spec": {CLASS: volume.storage_class}}, volume, context).get(CLASS, "")
         provisioner = value_at(classes.get(chosen) or next(filter(is_default_class, classes.values()), None), "provisioner") or ""
-        if "/" in provisioner:  # the name of a CSI driver has no slash
+        if provisioner and not is_csi_driver(provisioner, "target", context.get):
             fix = "set `copyMethod: Direct` on K3s, or give the volume another `storage-class` in phases/apps.yaml"
             yield block(f"{name} has the copyMethod {method}, which {provisioner} on Talos does not support", fix)

@@ -139,12 +139,13 @@ def test_claim_from_the_listing_of_the_cluster_gets_the_same_verdict(stated):
     ("source", "group", "target_class", "verdict"),
     [("hostPath", 1000, "longhorn", "block"), ("hostPath", None, "longhorn", "ok"), ("hostPath", 1000, "", "ok"), ("local", 1000, "longhorn", "ok")],
 )
-def test_fs_group_that_only_talos_would_apply_is_a_known_loss(source, group, target_class, verdict):
+@pytest.mark.parametrize("provisioner", ["driver.longhorn.io", "openebs.io/local"])
+def test_fs_group_that_only_talos_would_apply_is_a_known_loss(source, group, target_class, provisioner, verdict):
     pods = {"securityContext": {"fsGroup": group}, "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
     on_k3s = [
         manifest("Deployment", "notes", spec={"template": {"spec": pods}}),
         manifest("PersistentVolume", "old", "", spec={source: {"path": "/a"}}),
     ]
-    context = context_of(on_k3s, [storage_class("longhorn", "driver.longhorn.io")] if target_class else [], target_class=target_class)
+    context = context_of(on_k3s, [storage_class("longhorn", provisioner)] if target_class else [], target_class=target_class)
     result = claims_fit_their_definitions(context)
     assert (result.verdict, "- app/notes:fs-group:notes/data" in result.fix) == (verdict, verdict == "block")

@@ -14,6 +14,7 @@ from tests.support.manifests import manifest
 CLASSES = [
     manifest("StorageClass//longhorn") | {"provisioner": "driver.longhorn.io"},
     manifest("StorageClass//local-path") | {"provisioner": "rancher.io/local-path"},
+    manifest("StorageClass//folders") | {"provisioner": "folders"},
 ]
 SIZE_OF_DISK = 1000  # MiB
 
@@ -29,7 +30,7 @@ def tried(**spec):
 
     def start(pod, content, _token):
         claim = content["spec.volumes"][0]["ephemeral"]["volumeClaimTemplate"]["spec"]
-        free.append(SIZE_OF_DISK if claim["storageClassName"] == "local-path" else int(claim["resources"]["requests"]["storage"][:-2]))
+        free.append(SIZE_OF_DISK if claim["storageClassName"] != "longhorn" else int(claim["resources"]["requests"]["storage"][:-2]))
         ended = {"state": {"terminated": {"message": f"{free[-1]} {MIB}"}}}
         objects[pod.name] = {"status": {"phase": "Succeeded", "containerStatuses": [ended]}}
 
@@ -60,6 +61,7 @@ def test_each_volume_is_tried_once():
         ({"walStorage": storage(50)}, "needs 64 MiB.*spec.walStorage.size"),
         ({"tablespaces": films(550)}, "needs 600 MiB.*tablespace films"),
         ({"storage": storage(9000, "local-path"), "tablespaces": films(9000, "local-path")}, "needs 1,164 MiB"),
+        ({"storage": storage(9000, "folders"), "tablespaces": films(9000, "folders")}, "needs 1,164 MiB"),
     ],
 )
 def test_volume_without_room_is_refused_with_its_setting(spec, words):

@@ -43,6 +43,12 @@ def test_backup_is_refused_until_talos_has_its_storage(restic, words):
     assert result_of("backups-can-continue", context_of(on_k3s, [LONGHORN, SNAPSHOTS])).verdict == "ok"
 
 
+@pytest.mark.parametrize(("drivers", "verdict"), [([], "block"), ([manifest("CSIDriver", "nas", "")], "ok")])
+def test_unknown_provisioner_takes_snapshots_only_if_talos_has_it_as_a_csi_driver(drivers, verdict):
+    context = context_of([backup(restic={"copyMethod": "Snapshot"})], [storage_class("longhorn", "nas"), *drivers])
+    assert result_of("backups-can-continue", context).verdict == verdict
+
+
 @pytest.mark.parametrize(("labels", "can_be_accepted"), [({}, True), ({"helm.toolkit.fluxcd.io/name": "notes"}, False)])
 def test_backup_of_a_chart_is_refused_and_cannot_be_accepted_if_flux_upgrades_the_release(labels, can_be_accepted):
     context = context_of([backup({"annotations": {"meta.helm.sh/release-name": "notes"}, "labels": labels}, restic={})])

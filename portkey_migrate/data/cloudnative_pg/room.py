@@ -11,6 +11,7 @@ from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Ref, value_at
 from portkey_migrate.core.sizes import MIB
 from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.storage.provisioners import is_csi_driver
 from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
 
 _PATIENCE = 240.0  # seconds; the node may have to pull the image of PostgreSQL, which the replica needs anyway
@@ -39,8 +40,8 @@ class RoomTrial:
             if not _gets_new_volume(claim, provisioner):
                 continue
             on_one_disk[provisioner] += own_size
-            # The name of a CSI driver has no slash. Other provisioners, such as local-path, create directories that share their disk.
-            needed = on_one_disk[provisioner] if "/" in provisioner else own_size
+            # Other provisioners than CSI drivers, such as local-path, create directories that share their disk.
+            needed = own_size if is_csi_driver(provisioner, self._cluster.system, self._system.read) else on_one_disk[provisioner]
             free = self._try(_pod_for(found, claim, image), f"-{number}" if number else "")
             if free < needed:
                 lack = f"a new volume on {CLUSTERS[self._cluster.system]} has {free / MIB:,.0f} MiB free, and {self._cluster.name} needs"

@@ -11,6 +11,7 @@ from portkey_migrate.core.model import Ref, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
+from portkey_migrate.inspection.storage.provisioners import creates_directories
 
 
 def changes_of_group(context: Context, volume: Volume) -> Iterator[CheckResult]:
@@ -22,7 +23,7 @@ def changes_of_group(context: Context, volume: Volume) -> Iterator[CheckResult]:
     chosen = spec_of_copy({"spec": {CLASS: volume.storage_class}}, volume, context).get(CLASS)
     for found in context.list("target", "StorageClass"):
         name = found["metadata"]["name"]
-        if (name == chosen if chosen else is_default_class(found)) and "/" not in found["provisioner"]:  # the name of a CSI driver has no slash
+        if (name == chosen if chosen else is_default_class(found)) and not creates_directories(found["provisioner"]):
             member, group = next(iter(groups.items()))
             what = f"with StorageClass {name}, the `fsGroup` of {member} would let group {group} own and write all files of PVC {volume.label}"
             fix = "remove `fsGroup` on K3s, where this volume ignores it, or give the volume a local-path `storage-class` in phases/apps.yaml"

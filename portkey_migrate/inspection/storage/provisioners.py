@@ -1,0 +1,29 @@
+"""What is known about the provisioner of a StorageClass: from the table of products, or from the CSIDrivers of its cluster."""
+
+from collections.abc import Callable
+from http import HTTPStatus
+
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Observation, Ref
+from portkey_migrate.core.model.known_products import of_driver
+
+_WITH_DIRECTORIES = ("local-path-provisioner", "nfs-subdir-external-provisioner")
+
+
+def creates_directories(provisioner: str) -> bool:
+    """Whether its volumes are known to be directories that Pods mount without a CSI driver."""
+    product, _ = of_driver(provisioner)
+    return product is not None and product.name in _WITH_DIRECTORIES
+
+
+def is_csi_driver(provisioner: str, side: str, read: Callable[[Ref], Observation]) -> bool:
+    """Whether it is known to be one. The name of a CSI driver has no slash, but other provisioners need none either."""
+    if not provisioner or "/" in provisioner or creates_directories(provisioner):
+        return False
+    product, _ = of_driver(provisioner)
+    try:
+        return product is not None or read(Ref(side, "CSIDriver", "", provisioner)).object is not None
+    except Unreachable as error:
+        if error.status != HTTPStatus.FORBIDDEN:  # that permission is optional
+            raise
+        return False

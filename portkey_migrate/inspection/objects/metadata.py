@@ -29,6 +29,7 @@ class LeftOut(NamedTuple):
     reason: str
     until: Until = Until.ALWAYS
     applies_to: Callable[[Object], bool] = lambda _: True
+    parts: tuple[str, ...] = ("labels", "annotations")
 
 
 def _is_pruned_with_data(manifest: Object) -> bool:
@@ -79,6 +80,7 @@ LEFT_OUT = (
     LeftOut(
         ("metallb.io/", "metallb.universe.tf/", "io.cilium/lb-ipam", "lbipam.cilium.io/", "kube-vip.io/"),
         "They ask for an IP address that K3s still uses. The move transfers that address at the switchover.",
+        parts=("annotations",),  # a label of these domains is the owner's, by which a pool or an announcement selects the object
     ),
     LeftOut(("reconcile.external-secrets.io/data-hash=",), "External Secrets on Talos sets it when it has written the Secret."),
     LeftOut(
@@ -105,5 +107,5 @@ def late_metadata(original: Object, *reached: Until) -> dict[str, Any]:
 def _entries(manifest: Object) -> Iterator[tuple[str, Any, Until | None]]:
     for part in ("labels", "annotations"):
         for key, value in (manifest["metadata"].get(part) or {}).items():
-            rows = (row for row in LEFT_OUT if f"{key}={value}".startswith(row.keys) and row.applies_to(manifest))
+            rows = (row for row in LEFT_OUT if part in row.parts and f"{key}={value}".startswith(row.keys) and row.applies_to(manifest))
             yield f"metadata.{part}.{escape_key(key)}", value, next((row.until for row in rows), None)

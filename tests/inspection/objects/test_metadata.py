@@ -54,3 +54,9 @@ def test_claim_keeps_only_the_protection_that_its_owner_has_set(manager, carried
 def test_digest_of_an_object_is_that_which_earlier_releases_have_recorded():
     ingress = manifest("Ingress", labels={PRUNE: "disabled", "tier": "web"}, annotations={"argocd.argoproj.io/sync-wave": "2"})
     assert digest_of(comparable("Ingress", cleaned("Ingress", ingress))) == digest_of({"metadata.labels.tier": "web"})
+
+
+def test_service_keeps_a_label_in_the_domain_of_its_load_balancer_but_not_its_request_for_an_address():
+    service = manifest("Service", labels={"lbipam.cilium.io/pool": "dmz"}, annotations={"lbipam.cilium.io/ips": "192.0.2.1"})
+    assert names(carried_metadata(service)) == ["lbipam.cilium.io/pool"]
+    assert comparable("Service", cleaned("Service", service)) == {}

@@ -174,7 +174,12 @@ def test_change_is_found(home, change, text, outcome):
         (worker, "others read it too"),
         (deploy_with_flux, "Kustomization apps deploys it"),
         (new_password, "it already differed from the one on K3s"),
-        (lambda k3s: k3s.secret["metadata"].update(ownerReferences=[{"kind": "SealedSecret", "name": "key"}]), "Sealed Secrets writes it"),
+        (
+            lambda k3s: k3s.secret["metadata"].update(
+                ownerReferences=[{"apiVersion": "bitnami.com/v1alpha1", "kind": "SealedSecret", "name": "key"}]
+            ),
+            "Sealed Secrets writes it",
+        ),
         (lambda k3s: k3s.secret["metadata"].update(ownerReferences=[{"kind": "Database", "name": "key"}]), "a controller writes it"),
         (lambda k3s: k3s.secret.update(immutable=True), "K3s cannot update it"),
     ],

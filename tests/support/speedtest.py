@@ -12,6 +12,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun, PlannedCall
 from portkey_migrate.core.model import App, AppInventory, Change, Ref
+from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.traffic.earlier_releases.names import key_path, key_url
@@ -48,7 +49,7 @@ def make_object(
     if annotations:
         meta["annotations"] = dict(annotations)
     if owner:
-        meta["ownerReferences"] = [{"kind": owner[0], "name": owner[1]}]
+        meta["ownerReferences"] = [{"apiVersion": f"{group_and_kind(owner[0])[0]}/v1".lstrip("/"), "kind": owner[0], "name": owner[1]}]
     return {"kind": kind, "metadata": meta, **rest}
 
 

@@ -16,6 +16,7 @@ from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.kind_names import kind_name_of
 from portkey_migrate.systems.kube.catalog import kind_of, not_served_text
 from portkey_migrate.systems.kube.listings import INCOMPLETE, InParallel, one_by_one
 from portkey_migrate.systems.kube.mentions import MENTIONS
@@ -109,7 +110,12 @@ _OCCASIONAL = frozenset({"Job", "ReplicationSource", "ReplicationDestination", "
 #: Their controller can run a proxy for each, and makes that again on Talos.
 _SERVED_BY_PROXIES = frozenset({"Gateway.gateway.networking.k8s.io", "GatewayClass.gateway.networking.k8s.io"})
 #: Owners that deploy or host an object without running it.
-_NO_OWNERS = frozenset({"Node", "Namespace", "Application", "ApplicationSet", "Kustomization", "HelmRelease", "Addon", "CustomResourceDefinition"})
+_NO_OWNERS = frozenset(
+    {
+        *("Node", "Node.longhorn.io", "Namespace", "CustomResourceDefinition"),
+        *("Application", "Application.app.k8s.io", "ApplicationSet", "Kustomization", "HelmRelease", "Addon.k3s.cattle.io"),
+    }
+)
 
 
 class Pods(NamedTuple):
@@ -229,7 +235,7 @@ class ObjectIndex:
         return self._tops.get(key, key)
 
     def _owner(self, key: ObjectKey, manifest: Object) -> ObjectKey | None:
-        references = [reference for reference in manifest["metadata"].get("ownerReferences") or [] if reference["kind"] not in _NO_OWNERS]
+        references = [reference for reference in manifest["metadata"].get("ownerReferences") or [] if kind_name_of(reference) not in _NO_OWNERS]
         for reference in sorted(references, key=lambda reference: not reference.get("controller")):
             group = str(reference.get("apiVersion", "")).rpartition("/")[0]
             if (owner := self.find(f"{reference['kind']}.{group}".rstrip("."), key.namespace, reference["name"])) and owner != key:

@@ -9,6 +9,7 @@ from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import Fields, split_path, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
+from portkey_migrate.core.model.kind_names import kind_name_of
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.objects.metadata import REFLECTS, Until, carried_metadata
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
@@ -44,7 +45,7 @@ BY_HAND = Writer("")
 KUBERNETES = Writer("Kubernetes", ("kubernetes.io/service-account.name",))
 MIRROR = Writer("a mirror", REFLECTS)
 CERT_MANAGER = Writer("cert-manager", (CERTIFICATE_NAME, "cert-manager.io/issuer-name"), "Certificate")
-SEALED_SECRETS = Writer("Sealed Secrets", (MANAGED,), "SealedSecret", takes_over=MANAGED)
+SEALED_SECRETS = Writer("Sealed Secrets", (MANAGED,), SEALED_SECRET, takes_over=MANAGED)
 EXTERNAL_SECRETS = Writer("External Secrets", ("reconcile.external-secrets.io/",), EXTERNAL_SECRET)
 OTHER_CONTROLLER = Writer("a controller", ("cert-manager.io/", "objectset.rio.cattle.io/"))
 #: The first row that fits decides.
@@ -61,7 +62,7 @@ class Cluster(Protocol):
 
 def writer_of(setting: Object) -> Writer:
     """Of a Secret or a ConfigMap. Its metadata is enough."""
-    owners = {owner["kind"] for owner in setting["metadata"].get("ownerReferences") or ()}
+    owners = {kind_name_of(owner) for owner in setting["metadata"].get("ownerReferences") or ()}
     annotations = setting["metadata"].get("annotations") or {}
     known = (writer for writer in WRITERS if writer.owner in owners or any(name.startswith(writer.annotations) for name in annotations))
     return next(known, KUBERNETES if setting.get("type") == ACCOUNT_TOKEN else OTHER_CONTROLLER if owners else BY_HAND)
@@ -73,7 +74,9 @@ def values_of(secret: Object, cluster: Cluster) -> Values:
     makers = external_secrets_of(ObjectKey.of(secret), cluster, "source") if writer is EXTERNAL_SECRETS else []
     if any(is_written_once(maker) or (has_generator(maker) and not _rotates(maker)) for maker in makers):
         return Values.KEPT
-    is_renewed = any(map(has_generator, makers)) or (writer is not BY_HAND and is_credential(secret))
+    # K3s annotates what it applies from a file, and cert-manager reads annotations of the owner. Neither renews such a Secret.
+    is_of_the_owner = writer is BY_HAND or (writer is OTHER_CONTROLLER and not secret["metadata"].get("ownerReferences"))
+    is_renewed = any(map(has_generator, makers)) or (is_credential(secret) and not is_of_the_owner)
     return Values.RENEWED if is_renewed else Values.EQUAL
 
 

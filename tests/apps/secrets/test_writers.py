@@ -35,6 +35,8 @@ def values(found, *others):
     [
         (secret(), Values.EQUAL),
         (secret(certificate=LEAF), Values.EQUAL),
+        (secret({"objectset.rio.cattle.io/owner-name": "wildcard"}, LEAF), Values.EQUAL),
+        (secret({"cert-manager.io/allow-direct-injection": "true"}, LEAF), Values.EQUAL),
         (secret(ISSUED, LEAF), Values.RENEWED),
         (secret(ISSUED, base64.b64encode(b"no certificate").decode()), Values.RENEWED),
         (secret(ISSUED, AUTHORITY["ca.crt"]), Values.EQUAL),
@@ -66,6 +68,11 @@ def test_only_what_a_controller_renews_may_differ_and_never_a_ca(found, expected
 )
 def test_value_of_external_secrets_is_kept_unless_it_follows_a_store_or_rotates(spec, expected):
     assert values(secret(SYNCED), manifest("ExternalSecret/wiki/key", spec)) is expected
+
+
+@pytest.mark.parametrize("kind", ["SealedSecret", "ExternalSecret", "Certificate"])
+def test_owner_of_another_group_is_not_taken_for_a_known_controller(kind):
+    assert writers.writer_of(secret(owner=manifest(f"{kind}.example.org/wiki/key"))) is writers.OTHER_CONTROLLER
 
 
 def annotations_of_a_copy(found, **options):

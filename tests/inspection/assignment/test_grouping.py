@@ -228,3 +228,10 @@ def test_namespace_with_a_prefix_holds_the_app_after_which_it_is_named():
 def test_agent_joins_its_app_unless_it_serves_k3s(name, image, folder, joins):
     agent = workload(f"DaemonSet/tools/{name}", image=image, pods={"volumes": [{"name": "node", "hostPath": {"path": folder}}]})
     assert place_of(proposed([agent, *website("tools", "health")]), f"DaemonSet/tools/{name}") == (("app", "health") if joins else ("platform",))
+
+
+@pytest.mark.parametrize(("kind", "found"), [("Application.apps.example.org", "Application.apps.example.org"), ("Application", "Deployment")])
+def test_operator_whose_kind_is_named_like_that_of_argo_cd_runs_its_workload(kind, found):
+    owner = manifest(f"{kind}/shop/shop")
+    assignment = proposed([owner, workload("Deployment/shop/shop", owner=owner)])
+    assert [key.kind for key in assignment.apps["shop"].workloads] == [found]

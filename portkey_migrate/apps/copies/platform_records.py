@@ -1,34 +1,53 @@
-"""Which cluster has changed an object of the platform since it was copied. The journal has an HMAC of what its owner has declared on each."""
+"""Which cluster has changed an object since a task has copied it. The journal has an HMAC of what its owner has declared on each."""
 
 import json
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from enum import Enum, auto
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.copies.recorded_copies import Drift
+from portkey_migrate.core.cluster.conditions import healthy_conditions
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import flatten
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import object_if_served
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.address_requests import requests_of
 from portkey_migrate.inspection.objects.object_rules import cleaned, comparable
 from portkey_migrate.systems.kube import kube_of, ownership
+from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 
-#: A value of the result of a step.
-DECLARED = "declared"
-#: The kind of that step.
+#: Values of the result of a step: the first three fields of a `Record`, and its conditions.
+_DECLARED = "declared"
+_HEALTHY = "healthy"
+#: The value in which earlier releases have recorded an HMAC of all fields on each cluster.
+_CONTENT = "content"
+#: The kind of the step that copies an object of the platform.
 COPY_STEP = "platform-object"
+#: The kinds of the steps that have recorded nothing in the first releases.
+_SEEDING_STEPS = ("seed-secret", "seed-object", "seed-config-map")
 #: The API server refuses to change what these declare.
 _FIXED = ("StorageClass", "PriorityClass", "CSIDriver", "IngressClass", CLAIM, "PersistentVolume")
 
 
+class Drift(Enum):
+    NONE = auto()  # also if only Talos has changed it, or if it is no copy
+    OUTDATED = auto()  # only K3s has changed it, and the copy can be replaced
+    CONFLICT = auto()  # they differ, and only the operator can decide
+
+
 class Record(NamedTuple):
+    """An original and its copy, when a task has last written the copy."""
+
     source: str
     target: str
     version: str  # the `resourceVersion` on K3s
+    healthy: Sequence[str] = ()  # the conditions that held on K3s
+    step: str = COPY_STEP  # the kind of the step that has written it
+    is_of_all_fields: bool = False  # from an earlier release: the HMACs are of all fields outside `metadata` and `status`, or empty
 
 
 class Records(NamedTuple):
@@ -48,14 +67,19 @@ def read_records(context: Context) -> Records:
     for row in (row for row in context.migration.sent_rows("task") if row.change is not None):
         ref = ownership.object_of(row.change.ref) if row.change.ref.kind == ownership.KIND else row.change.ref
         key = ObjectKey(ref.kind, ref.namespace, ref.name)
+        step = row.item["step"]["kind"]
+        values = row.result.values if row.result is not None else {}
         if ref.system == "source":
             changed.add(key)
-        elif row.result is not None and DECLARED in row.result.values:
-            copies[key] = Record(*row.result.values[DECLARED])
-            unreturned.add(key)
+        elif _DECLARED in values:
+            copies[key] = Record(*values[_DECLARED])._replace(healthy=values.get(_HEALTHY, ()), step=step)
+            unreturned.update([key] if step == COPY_STEP else [])
+        elif _CONTENT in values or (row.done_at is not None and step in _SEEDING_STEPS and key.kind != "CustomResourceDefinition"):
+            content = values.get(_CONTENT, {"source": "", "target": ""})  # without a record, a CRD would differ by the defaults of Talos
+            copies[key] = Record(content["source"], content["target"], "", values.get(_HEALTHY, ()), step, is_of_all_fields=True)
         elif row.done_at is not None and row.change.ref.kind == ownership.KIND:
             unreturned.discard(key)
-        elif row.change.call == "create" and row.name.startswith(f"{COPY_STEP}:"):
+        elif row.change.call == "create" and step == COPY_STEP:
             created.add(key)
     return Records(copies, unreturned, changed, created.difference(copies))
 
@@ -64,32 +88,42 @@ def record_of(key: ObjectKey, original: Object, copy: Object, context: Context) 
     return Record(_digest(key, original, context), _digest(key, copy, context), str(original["metadata"].get("resourceVersion", "")))
 
 
-def drift_of_copy(key: ObjectKey, records: Records, context: Context) -> Drift:
-    """A deleted copy is not made again: an upgrade on Talos can have removed it."""
+def with_record(result: CheckResult, key: ObjectKey, original: Object, copy: Object, context: Context) -> CheckResult:
+    """The result of a step that has just written a copy."""
+    record = record_of(key, original, copy, context)
+    return result.changed(values={_DECLARED: [record.source, record.target, record.version], _HEALTHY: healthy_conditions(original)})
+
+
+def drift_of_copy(key: ObjectKey, records: Records, context: Context, *, with_renewals: bool = False) -> Drift:
+    """A deleted copy is not made again: an upgrade on Talos can have removed it. `with_renewals`: a renewed certificate is a change too."""
     then = records.copies.get(key)
-    if then is None or key in records.changed_on_k3s:
+    original = _original(key, context) if then is not None and key not in records.changed_on_k3s else None
+    if then is None or original is None or has_recorded_content(key, "source", original, then, context):
         return Drift.NONE
-    original = _original(key, context)
-    if original is None or _follows_a_controller(key, original):
+    if _follows_a_controller(key, original) and not (with_renewals or _keeps_its_values(original, context)):
         return Drift.NONE
-    on_k3s = _digest(key, original, context)
-    return Drift.NONE if on_k3s == then.source else _drift_after_a_change(key, then, on_k3s, context)
+    return _drift_after_a_change(key, then, original, context)
 
 
-def _drift_after_a_change(key: ObjectKey, then: Record, on_k3s: str, context: Context) -> Drift:
-    """`on_k3s`: the digest that the original has now."""
+def _drift_after_a_change(key: ObjectKey, then: Record, original: Object, context: Context) -> Drift:
+    """The labels do not count if a controller writes them, or if an earlier release may have left them out."""
     try:
         copy = object_if_served(context, key.ref("target"))
     except Unreachable as error:
         if error.status != HTTPStatus.FORBIDDEN:
             raise
         return Drift.OUTDATED  # its remedy needs an administrator, who can tell more
-    if copy is None:
+    ignored = ("metadata.",) if then.is_of_all_fields or _follows_a_controller(key, original) else ()
+    if copy is None or all(path.startswith(ignored) for path in _differences(key, original, copy)):
         return Drift.NONE
-    on_talos = _digest(key, copy, context)
-    if on_talos == on_k3s:
-        return Drift.NONE
-    return Drift.OUTDATED if on_talos == then.target and not is_fixed(key, copy) else Drift.CONFLICT
+    can_be_replaced = not is_fixed(key, copy) and not (key.kind == "Secret" and writers.writer_of(original) in writers.FROM_OTHER_OBJECTS)
+    return Drift.OUTDATED if can_be_replaced and has_recorded_content(key, "target", copy, then, context) else Drift.CONFLICT
+
+
+def has_recorded_content(key: ObjectKey, side: str, manifest: Object, then: Record, context: Context) -> bool:
+    """Whether the original or the copy is unchanged since a record."""
+    digest = kube_of(context, side).digest(*key, ()) if then.is_of_all_fields else _digest(key, manifest, context)
+    return digest == (then.source if side == "source" else then.target)
 
 
 def is_fixed(key: ObjectKey, copy: Object) -> bool:
@@ -120,8 +154,12 @@ def _has(found: Any, wanted: Any) -> bool:
 
 def differing_fields(key: ObjectKey, context: Context) -> list[str]:
     """The paths in which a copy in conflict differs from its original."""
-    on_k3s = _declared(key, _original(key, context) or {})
-    on_talos = _declared(key, object_if_served(context, key.ref("target")) or {})
+    return _differences(key, _original(key, context) or {}, object_if_served(context, key.ref("target")) or {})
+
+
+def _differences(key: ObjectKey, original: Object, copy: Object) -> list[str]:
+    on_k3s = _declared(key, original)
+    on_talos = _declared(key, copy)
     return sorted(path for path in {*on_k3s, *on_talos} if on_k3s.get(path) != on_talos.get(path))
 
 
@@ -138,6 +176,12 @@ def _original(key: ObjectKey, context: Context) -> Object | None:
 def _follows_a_controller(key: ObjectKey, original: Object) -> bool:
     """Such a Secret is up to the controller on Talos."""
     return key.kind == "Secret" and writers.writer_of(original) in (*writers.FROM_OTHER_OBJECTS, writers.CERT_MANAGER, writers.KUBERNETES)
+
+
+def _keeps_its_values(secret: Object, context: Context) -> bool:
+    """Whether the Secret of a controller is a CA of cert-manager, or has values that External Secrets has generated once."""
+    is_own_authority = IS_AUTHORITY in secret and writers.writer_of(secret) is writers.CERT_MANAGER
+    return is_own_authority or writers.values_of(secret, context) is writers.Values.KEPT
 
 
 def _digest(key: ObjectKey, manifest: Object, context: Context) -> str:

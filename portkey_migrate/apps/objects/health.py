@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import NamedTuple
 
-from portkey_migrate.apps.copies.recorded_copies import healthy_when_copied
+from portkey_migrate.apps.copies.platform_records import read_records
 from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.secrets.sealing_keys import restart_commands
 from portkey_migrate.core.checks import check
@@ -87,7 +87,7 @@ def health_of_the_platform(context: Context) -> CheckResult:
     """Of the settings that tasks have copied."""
     done = with_copies((task for task in context.plan.tasks.values() if context.migration.reached(f"task/{task.name}", "done")), context)
     keys = [key for task in done for key in map(ObjectKey.parse, task.copies) if not is_kubernetes_group(group_and_kind(key.kind)[0])]
-    recorded = {key: types for key, types in healthy_when_copied(context).items() if key in keys} if keys else {}
+    recorded = {key: [*then.healthy] for key, then in read_records(context).copies.items() if key in keys and then.healthy} if keys else {}
     return _compare(_on_k3s(keys, context) | recorded, subject_of_the_platform(context.plan), context, must_exist=False)
 
 

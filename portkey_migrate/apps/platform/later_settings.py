@@ -2,17 +2,18 @@
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
+from portkey_migrate.apps.copies.platform_records import Drift, Records, drift_of_copy, read_records
+from portkey_migrate.apps.copies.platform_repetition import repetition_of
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.platform.copy.checks import changes_since_the_copy
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS, objects_of
 from portkey_migrate.apps.secrets import sealing_keys
-from portkey_migrate.apps.secrets.remedies import make_equal
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.findings import report
-from portkey_migrate.core.hints import FileEdit, Fix, Fixes, arguments
-from portkey_migrate.core.model import CLUSTERS, Task
+from portkey_migrate.core.hints import FileEdit, Fixes
+from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.text import listed
@@ -30,8 +31,10 @@ def copies_are_current(context: Context) -> CheckResult:
     task = context.task
     if task is None or not context.clusters_run_together:
         return skip("the clusters do not run together", cluster="both")
-    if pending := _pending(task, _drifts(task, context), context):
-        return block(f"since task {task.name} ran, K3s has gained {listed(pending)}", _repeat(task), cluster="both")
+    records = read_records(context)
+    outdated = [_named(key) for key in objects_of(task, context) if drift_of_copy(key, records, context) is Drift.OUTDATED]
+    if pending := [*outdated, *_gained(task, records, context)]:
+        return block(f"since task {task.name} ran, K3s has gained {listed(pending)}", repetition_of(task), cluster="both")
     return ok("Talos has what the task copies", cluster="both")
 
 
@@ -39,37 +42,28 @@ def settings_that_would_end(context: Context) -> Iterator[CheckResult]:
     """Before K3s ends. A lost key is certain to lose data, because only it decrypts the files in Git."""
     if not context.clusters_run_together:
         return
+    records = read_records(context)
     for task in (task for task in context.plan.tasks.values() if context.migration.reached(f"task/{task.name}", "done")):
-        drifts = _drifts(task, context)
-        if pending := _pending(task, drifts, context):
-            what = f"since task {task.name} ran, K3s has gained {listed(pending)}"
-            yield _finding(context, pending, what, _repeat(task))
-        for key in (key for key, drift in drifts.items() if drift is Drift.CONFLICT):
-            original, copy = (context.get(key.ref(side)).object or {} for side in CLUSTERS)
-            fix = [*make_equal(original, copy, context)] if key.kind == "Secret" else f"change {_named(key)} on Talos until both are equal"
-            yield _finding(context, [_named(key)], f"{_named(key)} differs from its copy on Talos, which `migrate` does not replace", fix)
+        if gained := _gained(task, records, context):
+            yield _finding(context, gained, f"since task {task.name} ran, K3s has gained {listed(gained)}", repetition_of(task))
     yield from _sealing_keys(context)
     yield from changes_since_the_copy(context)
 
 
-def _drifts(task: Task, context: Context) -> dict[ObjectKey, Drift]:
-    """A Secret that is renewed, or that follows another object, is up to its controller on Talos."""
-    drifts = {}
-    for key in objects_of(task, context):
-        secret = context.get(key.ref("source")).object if key.kind == "Secret" else None
-        values = writers.values_of(secret, context) if secret is not None else None
-        has_maker = secret is not None and writers.writer_of(secret) in writers.FROM_OTHER_OBJECTS and values is not writers.Values.KEPT
-        drift = drift_of(key, context) if values is not writers.Values.RENEWED or task.copies else Drift.NONE
-        if drift is Drift.MISSING or not (has_maker or values is writers.Values.RENEWED):
-            drifts[key] = drift
-    return drifts
-
-
-def _pending(task: Task, drifts: dict[ObjectKey, Drift], context: Context) -> list[str]:
-    """What a repetition of the task would bring."""
+def _gained(task: Task, records: Records, context: Context) -> list[str]:
+    """The new objects that a repetition of the task would bring, and the keys that it would make Sealed Secrets read."""
     unread = sealing_keys.unread_keys(context) if task.method == GITOPS_KEYS else []
-    pending = [_named(key) for key, drift in drifts.items() if drift in (Drift.MISSING, Drift.OUTDATED)]
-    return [*pending, *(unread if unread and sealing_keys.may_restart(context) else ())]
+    new = [_named(key) for key in objects_of(task, context) if key not in records.copies and _is_lacking(key, task, context)]
+    return [*new, *(unread if unread and sealing_keys.may_restart(context) else ())]
+
+
+def _is_lacking(key: ObjectKey, task: Task, context: Context) -> bool:
+    """A new certificate is up to its controller on Talos, unless the task names it."""
+    try:
+        original = None if context.exists(key.ref("target")) else context.get(key.ref("source")).object
+    except NotServed:
+        return False
+    return original is not None and (bool(task.copies) or writers.values_of(original, context) is not writers.Values.RENEWED)
 
 
 def _sealing_keys(context: Context) -> Iterator[CheckResult]:
@@ -89,10 +83,6 @@ def _sealing_keys(context: Context) -> Iterator[CheckResult]:
 
 def _finding(context: Context, objects: list[str], what: str, fix: Fixes) -> CheckResult:
     return report(context, "settings", objects, what, fix, subject=subject_of_the_platform(context.plan), cluster="both")
-
-
-def _repeat(task: Task) -> Fix:
-    return Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
 
 
 def _named(key: ObjectKey) -> str:

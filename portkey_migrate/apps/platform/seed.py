@@ -3,28 +3,27 @@
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.copies.copying import DEFINITION, CopyObject, replacing
-from portkey_migrate.apps.copies.node_ports import require_free_node_ports
-from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of, was_copied, with_record
+from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import NOBODY, RETURNED, ReturnFields
+from portkey_migrate.apps.platform.copy.steps import CopyOfTask, OfPlatform, records_of_earlier_runs
 from portkey_migrate.apps.platform.custom_dns import AddCustomDns, RestartCoreDns
 from portkey_migrate.apps.secrets.sealing_keys import ReadSealingKeys
-from portkey_migrate.apps.secrets.steps import CopySecret, KeepValues
+from portkey_migrate.apps.secrets.steps import KeepValues, StepOnSecret, refuse_other_values
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.core.errors import Blocked, SendRefused
+from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.items import Recipe
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, escape_key
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
-from portkey_migrate.core.steps import Step
 from portkey_migrate.inspection.assignment.field_managers import managers_of
-from portkey_migrate.inspection.assignment.objects import ObjectIndex, ObjectMeta
+from portkey_migrate.inspection.assignment.objects import Object, ObjectIndex, ObjectMeta
 from portkey_migrate.inspection.objects.object_rules import rule_of
-from portkey_migrate.inspection.objects.writers import EXTERNAL_SECRET, FROM_OTHER_OBJECTS, SEALING_KEY, writer_of
+from portkey_migrate.inspection.objects.writers import EXTERNAL_SECRET, SEALING_KEY
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
 
 #: Secrets that belong to one cluster.
@@ -37,68 +36,68 @@ GLOBAL_SECRETS = "seed-global-secrets"
 _SOPS_KEYS = (".agekey", ".asc")
 
 
-class SeedSecret(CopySecret):
-    """Copies one Secret for a task. A repetition replaces a copy that only K3s has changed."""
+class _CopySelected(CopyOfTask):
+    """Copies an object that a task selects. A repetition does not bring back a copy that the owner has deleted.
 
-    kind = "seed-secret"
-    verbs = (*CopySecret.verbs, "patch")
+    It is sent again as it was recorded. The change that an earlier release has recorded for a Secret has HMACs, which `Retry.RENEWED` would send.
+    """
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         """They include the list from which `find` selects."""
-        return [*super().possible_calls(context), ("list", Ref("source", "Secret", "", ""))]
+        return [*super().possible_calls(context), ("get", self.key.ref("source")), ("list", Ref("source", self.key.kind, "", ""))]
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
-        if _was_deleted(self.key, observed, context):
-            return None
-        is_only_on_talos = observed.object is not None and not context.exists(self.key.ref("source"))
-        return {} if is_only_on_talos else super().desired(observed, context)
+        """The move of an app copies no CRD, because its rollback would delete it. These copies stay."""
+        kind = self.key.kind
+        if rule_of(kind).stopped or not (rule_of(kind).is_copied or kind == DEFINITION):
+            raise Blocked(f"{kind} {self.key.name} is not a setting", why="take it out of `copies`. Workloads and their data move as apps")
+        original = self.as_read("source", context)
+        was_copied = self.key in records_of_earlier_runs(context).copies
+        if observed.object is not None:
+            if original is not None and not was_copied:
+                self.refuse_own_object(original, observed.object, context)
+        elif context.migration.reached(context.subject, "done"):
+            if was_copied:
+                return None
+        elif original is None:
+            raise Blocked(f"{self.key.as_in_plans} is not on K3s", why="if the task has it in `copies`, correct or remove that entry")
+        return super().desired(observed, context)
 
-    def if_different(self, original: Mapping[str, Any], copy: Mapping[str, Any], context: Context) -> Fields:
-        if not was_copied(self.key, context):
-            return super().if_different(original, copy, context)
-        return {} if writer_of(original) in FROM_OTHER_OBJECTS else _update(self.key, context)
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return with_record(super().verify(change, context), self.key, context)
+    def refuse_own_object(self, original: Object, own: Object, context: Context) -> None:
+        """Raises `Blocked` if the object that Talos already has cannot take the place of the copy."""
 
 
-class SeedObject(CopyObject):
-    """Copies one setting of the platform, unless the target has one of its name. A repetition replaces a copy that only K3s has changed."""
+class SeedSecret(StepOnSecret, _CopySelected):
+    kind = "seed-secret"
 
-    kind = "seed-object"
-    verbs = ("get", "create", "patch")
+    def refuse_own_object(self, original: Object, own: Object, context: Context) -> None:
+        refuse_other_values(original, own, context)
+
+
+class SeedConfigMap(_CopySelected):
+    kind = "seed-config-map"
+    name_format = "config-map:target/{namespace}/{config_map}"
+    namespace: str
+    config_map: str
 
     @property
     def key(self) -> ObjectKey:
-        return ObjectKey(self.object_kind, self.namespace, self.object)
+        return ObjectKey("ConfigMap", self.namespace, self.config_map)
 
-    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        return [*super().possible_calls(context), ("get", self._original)]
+    def refuse_own_object(self, original: Object, own: Object, context: Context) -> None:
+        if own.get("data", {}) != original.get("data", {}):
+            raise Blocked(f"ConfigMap {self.namespace}/{self.config_map} has different values on Talos")
 
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        """The move of an app copies no definition, because its rollback would delete it. These copies stay."""
-        rule = rule_of(self.object_kind)
-        if rule.stopped or not (rule.is_copied or self.object_kind == DEFINITION):
-            raise Blocked(f"{self.object_kind} {self.object} is not a setting", why="take it out of `copies`. Workloads and their data move as apps")
-        if observed.object is not None:
-            return _update(self.key, context)
-        if _was_deleted(self.key, observed, context):
-            return None
-        if self.object_kind == "Service":
-            require_free_node_ports(self.ref(context), context)
-        return super().desired(observed, context)
 
-    def sent_only(self, context: Context) -> Fields:
-        if not context.exists(self._original):
-            return {}
-        is_update = was_copied(self.key, context) and context.exists(self.ref(context))
-        return replacing(self.key, "source", context) if is_update else super().sent_only(context)
+class SeedObject(OfPlatform, _CopySelected):
+    """Copies an entry of `copies` that is no Secret."""
 
-    def fix_for(self, refusal: SendRefused) -> str:
+    kind = "seed-object"
+    name_format = "object:target/{object_kind}/{namespace}/{object}"
+    ingress_class: str = ""  # journals have this field, always empty
+
+    def fix_for(self, refusal: SendRefused) -> Fixes:
         return super().fix_for(refusal) or "create this object on Talos yourself, or take it out of `copies`"
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return with_record(super().verify(change, context), self.key, context)
 
 
 class ReturnGatewayDefinition(ReturnFields):
@@ -114,51 +113,6 @@ class ReturnGatewayDefinition(ReturnFields):
         return ok("`migrate` keeps its fields") if change.after else super().verify(change, context)
 
 
-class SeedConfigMap(Step):
-    """Copies one ConfigMap."""
-
-    kind = "seed-config-map"
-    name_format = "config-map:target/{namespace}/{config_map}"
-    verbs = ("get", "create", "patch", "delete")
-    namespace: str
-    config_map: str
-
-    @property
-    def key(self) -> ObjectKey:
-        return ObjectKey("ConfigMap", self.namespace, self.config_map)
-
-    def ref(self, context: Context) -> Ref:
-        return self.key.ref("target")
-
-    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        return [*super().possible_calls(context), ("list", Ref("source", "ConfigMap", self.namespace, ""))]
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        data = (context.get(Ref("source", "ConfigMap", self.namespace, self.config_map)).object or {}).get("data", {})
-        if observed.object is None:
-            return {**{f"data.{escape_key(key)}": value for key, value in data.items()}, MADE_BY_FIELD: context.key}
-        if observed.object.get("data", {}) != data and not was_copied(self.key, context):
-            raise Blocked(f"ConfigMap {self.namespace}/{self.config_map} has different values on Talos")
-        return _update(self.key, context)
-
-    def sent_only(self, context: Context) -> Fields:
-        return replacing(self.key, "source", context) if was_copied(self.key, context) and context.exists(self.ref(context)) else {}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return with_record(super().verify(change, context), self.key, context)
-
-
-def _update(key: ObjectKey, context: Context) -> Fields:
-    """The content is sent with this mark."""
-    return {MARK_FIELD: context.key} if drift_of(key, context) is Drift.OUTDATED else {}
-
-
-def _was_deleted(key: ObjectKey, observed: Observation, context: Context) -> bool:
-    """Whether a repetition finds that the owner has deleted an object or its copy since."""
-    is_repetition = context.migration.reached(context.subject, "done")
-    return is_repetition and observed.object is None and (was_copied(key, context) or not context.exists(key.ref("source")))
-
-
 def objects_of(task: Task, context: Context) -> list[ObjectKey]:
     """What a task would copy now."""
     if task.method not in _SELECTIONS:
@@ -166,11 +120,17 @@ def objects_of(task: Task, context: Context) -> list[ObjectKey]:
     return [ObjectKey(kind, ObjectMeta(found).namespace, ObjectMeta(found).name) for kind, found in _SELECTIONS[task.method](context)]
 
 
+def selections_of_finished_tasks(context: Context) -> dict[ObjectKey, Task]:
+    """What the finished tasks would copy now, each with one of these tasks."""
+    done = (task for task in context.plan.tasks.values() if context.migration.reached(f"task/{task.name}", "done"))
+    return {key: task for task in done for key in objects_of(task, context)}
+
+
 def find(method: str, context: Context) -> CopiedObjects | None:
     """The objects that a task copies. None: the task copies nothing."""
     if method not in _SELECTIONS:
         return None
-    found = tuple(f"{kind}/{ObjectMeta(one).namespace}/{ObjectMeta(one).name}" for kind, one in _SELECTIONS[method](context))
+    found = tuple(map(str, objects_of(Task(method, method), context)))
     if not found:
         raise Blocked(f"{method} finds nothing to copy on K3s")
     return CopiedObjects(found)

@@ -2,15 +2,13 @@
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.copies.platform_records import drift_of_copy, read_records
-from portkey_migrate.apps.copies.platform_repetition import how_to_repeat
-from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of
+from portkey_migrate.apps.copies.platform_records import COPY_STEP, Drift, drift_of_copy, read_records
+from portkey_migrate.apps.copies.platform_repetition import how_to_repeat, repetition_of
 from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.hints import Fix, arguments
-from portkey_migrate.core.model import CLUSTERS, Task, value_at
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.objects import writers
@@ -48,20 +46,11 @@ def make_equal(original: Object, copy: Object, context: Context) -> Iterator[Fix
 
 
 def _copy_changed_stores(context: Context) -> Iterator[Fix]:
-    for task in context.plan.tasks.values():
-        if Drift.OUTDATED not in _drifts_of_stores(task, context):
-            continue
-        if task.method == COPY_PLATFORM:
-            yield from how_to_repeat(context)
-        else:
-            yield Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
-
-
-def _drifts_of_stores(task: Task, context: Context) -> Iterator[Drift]:
-    if task.method == COPY_PLATFORM:
-        records = read_records(context)
-        return (drift_of_copy(key, records, context) for key in records.copies if "SecretStore" in key.kind)
-    return (drift_of(key, context) for key in map(ObjectKey.parse, task.copies) if "SecretStore" in key.kind)
+    records = read_records(context)
+    outdated = {key for key in records.copies if "SecretStore" in key.kind and drift_of_copy(key, records, context) is Drift.OUTDATED}
+    if any(records.copies[key].step == COPY_STEP for key in outdated):
+        yield from how_to_repeat(context)
+    yield from (repetition_of(task) for task in context.plan.tasks.values() if not outdated.isdisjoint(map(ObjectKey.parse, task.copies)))
 
 
 def _forget_requests(original: Object, context: Context) -> Iterator[Fix]:

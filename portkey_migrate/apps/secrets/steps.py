@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import ClassVar
 
 from portkey_migrate.apps.copies.copying import replacing
-from portkey_migrate.apps.copies.recorded_copies import Drift, drift_of, has_changed_on_talos, was_copied, with_record
+from portkey_migrate.apps.copies.platform_records import Drift, drift_of_copy, has_recorded_content, read_records, with_record
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, identifying_fields
@@ -17,12 +17,14 @@ from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.writers import Values
+from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 
 _HELM_REVISION = "helm.sh/release.v1"
 
 
-class _OfSecret(Step):
+class StepOnSecret(Step):
+    name_format = "secret:target/{namespace}/{secret}"
     namespace: str
     secret: str
 
@@ -40,11 +42,10 @@ class _OfSecret(Step):
         return found
 
 
-class CopySecret(_OfSecret):
+class CopySecret(StepOnSecret):
     """Copies one Secret to the target, with its labels and annotations, by which its controller there takes it over."""
 
     kind = "secret"
-    name_format = "secret:target/{namespace}/{secret}"
     sharing = Sharing.WITH_APPS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
 
@@ -56,16 +57,10 @@ class CopySecret(_OfSecret):
             return {"type": original.get("type", "Opaque"), **values, MADE_BY_FIELD: context.key}
         if data.keys().isdisjoint(differing_keys(original, observed.object)):
             return {}
-        return self.if_different(original, observed.object, context)
-
-    def if_different(self, original: Object, copy: Object, context: Context) -> Fields:
         if is_replaced(original, context):
             return {MARK_FIELD: context.key}
-        if writers.values_of(original, context) is Values.RENEWED or writers.writer_of(original) is writers.EXTERNAL_SECRETS:
-            return {}  # External Secrets follows its store, or `KeepValues` follows
-        what = f"Secret {self.namespace}/{self.secret} has a different value on Talos"
-        result = block(what, make_equal(original, copy, context))  # only the operator can know which of the two values is correct
-        raise Blocked(what, why=result.fix, check="secrets-are-equal", result=result)
+        refuse_other_values(original, observed.object, context)
+        return {}
 
     def first_change(self, observed: Observation, context: Context) -> Change:
         change = super().first_change(observed, context)
@@ -97,7 +92,7 @@ class CopyLabelledSecret(CopySecret):
     kind = "labelled-secret"
 
 
-class KeepValues(_OfSecret):
+class KeepValues(StepOnSecret):
     """Gives a Secret the values of K3s again, after External Secrets has generated new ones on Talos."""
 
     kind = "keep-values"
@@ -120,7 +115,9 @@ class KeepValues(_OfSecret):
         original = self.original(context)
         if writers.values_of(original, context) is not Values.KEPT or observed.object.get("immutable"):
             return {}
-        return {} if context.task is not None and has_changed_on_talos(self.key, self.name, context) else {MARK_FIELD: context.key}
+        then = read_records(context).copies.get(self.key) if context.task is not None else None
+        has_changed = then is not None and then.step == self.kind and not has_recorded_content(self.key, "target", observed.object, then, context)
+        return {} if has_changed else {MARK_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
         return replacing(self.key, "source", context, [writers.DATA_HASH])
@@ -131,13 +128,24 @@ class KeepValues(_OfSecret):
         original, copy = self.original(context), context.get(change.ref).object or {"metadata": {}}
         if differing_keys(original, copy):
             return block(f"Secret {self.namespace}/{self.secret} has received new values again on Talos", make_equal(original, copy, context))
-        return with_record(ok("it has the values from K3s"), self.key, context)
+        return with_record(ok("it has the values from K3s"), self.key, original, copy, context)
+
+
+def refuse_other_values(original: Object, copy: Object, context: Context) -> None:
+    """Raises `Blocked` if the Secret on Talos lacks a value of K3s. Only the operator can know which of the two is correct."""
+    is_equal = original.get("type") == ACCOUNT_TOKEN or set(original.get("data", ())).isdisjoint(differing_keys(original, copy))
+    # External Secrets follows its store, or `KeepValues` follows.
+    if not (is_equal or writers.values_of(original, context) is Values.RENEWED or writers.writer_of(original) is writers.EXTERNAL_SECRETS):
+        key = ObjectKey.of(original)
+        result = block(f"Secret {key.namespace}/{key.name} has a different value on Talos", make_equal(original, copy, context))
+        raise Blocked(result.message, why=result.fix, check="secrets-are-equal", result=result)
 
 
 def is_replaced(original: Object, context: Context) -> bool:
     """Whether a task has copied a Secret that only K3s has changed since. With the newest certificate, Talos requests none."""
     key = ObjectKey.of(original)
-    return was_copied(key, context) and writers.writer_of(original) not in writers.FROM_OTHER_OBJECTS and drift_of(key, context) is Drift.OUTDATED
+    drift = drift_of_copy(key, context.remembered("records", lambda: read_records(context)), context, with_renewals=True)
+    return drift is Drift.OUTDATED and kube_of(context, "target").can_i(verb="patch", kind=key.kind, namespace=key.namespace)["allowed"]
 
 
 def copy_secrets(inventory: AppInventory) -> list[CopySecret]:

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from portkey_migrate.core.model import Change, Observation, Ref, value_at
+from portkey_migrate.systems.kube import secret
 from tests.support.toy_system import ToySystem
 
 
@@ -13,13 +14,15 @@ class Cluster(ToySystem):
     """`failing`: names of Pods that end with an error. `content`: what was written to each volume."""
 
     side: str = "target"
+    source: Cluster | None = None  # from which it gets the content of a copy
     failing: set[str] = field(default_factory=set)
     content: dict[str, str] = field(default_factory=dict)
     images: set[str] = field(default_factory=set)  # the images in Ceph, each with the name of its volume
 
     def put(self, kind: str, namespace: str, name: str, **rest: Any) -> None:
         metadata = {"name": name, "namespace": namespace, **rest.pop("metadata", {})}
-        self.objects[Ref(self.side, kind, namespace, name)] = ({"kind": kind, "metadata": metadata, **rest}, "1", f"{kind}-{namespace}-{name}")
+        manifest = {"apiVersion": "v1", "kind": kind, "metadata": metadata, **rest}
+        self.objects[Ref(self.side, kind, namespace, name)] = (manifest, "1", f"{kind}-{namespace}-{name}")
 
     def get(self, kind: str, namespace: str, name: str) -> Any:
         return self.objects[Ref(self.side, kind, namespace, name)][0]
@@ -36,11 +39,24 @@ class Cluster(ToySystem):
     def can_i(self, **_request):
         return {"allowed": True}
 
-    def digest(self, kind, namespace, name, _annotations):
-        found = self.read(Ref(self.side, kind, namespace, name)).object or {}
-        return str([found.get(field) for field in ("data", "spec")])
+    def digest(self, kind, namespace, name, annotations):
+        return secret.resource_digest(b"key", self.read(Ref(self.side, kind, namespace, name)).object, annotations)
+
+    def mac(self, text):
+        return secret.mac(b"key", text)
+
+    def _with_content(self, change: Change) -> Change:
+        fields = dict(change.sent_only)
+        original = self.source.get(change.ref.kind, change.ref.namespace, change.ref.name)
+        content = secret.filled_resource(b"key", fields.pop("copy-content"), original, fields.pop("copy-of"))
+        return replace(change, sent_only={path: value for path, value in (content | fields).items() if value is not None})
 
     def _apply(self, change: Change, seen: Observation, token: str) -> bool:
+        if "copy-of" in change.sent_only:
+            identity = {"kind": change.ref.kind, "metadata.name": change.ref.name, "metadata.namespace": change.ref.namespace}
+            change = replace(change, sent_only={**change.sent_only, **identity})
+        if "copy-content" in change.sent_only:
+            change = self._with_content(change)
         if change.call == "create" and change.after is not None:  # the toy ignores the fields that are only sent
             change = replace(change, after={**change.after, **change.sent_only})
         old = self._observation(change.ref).object

@@ -9,7 +9,6 @@ from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import Refused, RolledBack
 from portkey_migrate.core.model import Task
 from portkey_migrate.moves.control.transitions import Outcome
-from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from tests.apps.platform.clusters import Cluster
 from tests.support.console import Console
 
@@ -19,8 +18,8 @@ SEALED = {"sealedsecrets.bitnami.com/sealed-secrets-key": "active"}
 
 @pytest.fixture
 def source(console: Console) -> Cluster:
-    console.clusters = {"source": Cluster(console.clock, side="source"), "target": Cluster(console.clock)}
-    source: Cluster = console.clusters["source"]
+    source = Cluster(console.clock, side="source")
+    console.clusters = {"source": source, "target": Cluster(console.clock, source=source)}
     source.put("Secret", "global-secrets", "passwords", data={"db": "hmac:1"}, type="Opaque")
     source.put("Secret", "global-secrets", "release", data={"release": "hmac:2"}, type="helm.sh/release.v1")
     source.put("Secret", "wiki", "wiki-tls", data={"tls.key": "hmac:3"}, type="kubernetes.io/tls", metadata={"annotations": {ISSUER: "le", "a": "b"}})
@@ -61,7 +60,7 @@ def test_copied_certificate_keeps_its_issuer(console: Console, source: Cluster) 
     """Else cert-manager requests a new one."""
     console.task = Task("seed-tls-secrets", "seed-tls-secrets")
     console.advance()
-    assert console.clusters["target"].get("Secret", "wiki", "wiki-tls")[COPY_ANNOTATIONS] == [ISSUER, "a"]  # a real cluster sends their values
+    assert console.clusters["target"].get("Secret", "wiki", "wiki-tls")["metadata"]["annotations"][ISSUER] == "le"
 
 
 def test_key_of_sealed_secrets_keeps_the_label_by_which_it_is_found(console, source):

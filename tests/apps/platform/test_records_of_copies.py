@@ -5,8 +5,7 @@ from functools import partial
 
 import pytest
 
-from portkey_migrate.apps.copies.platform_records import Records, differing_fields, drift_of_copy, lacking_fields, record_of
-from portkey_migrate.apps.copies.recorded_copies import Drift
+from portkey_migrate.apps.copies.platform_records import Drift, Records, differing_fields, drift_of_copy, lacking_fields, record_of
 from portkey_migrate.apps.platform.copy.steps import CopyAsItRuns
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.secret import mac

@@ -5,9 +5,11 @@ from collections.abc import Iterator, Sequence
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
 from portkey_migrate.apps.platform.charts.renderings import Rendering
-from portkey_migrate.apps.secrets.steps import CopySecret
+from portkey_migrate.apps.platform.copy.steps import CopyOfTask
+from portkey_migrate.apps.secrets.steps import StepOnSecret
 from portkey_migrate.apps.workloads.restarts import Restart
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.core.items import Item
@@ -15,7 +17,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, e
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import CopiedObjects, OwnCommand, Words
-from portkey_migrate.core.steps import OnRollback, Sharing, Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.inspection.assignment.deployers import Deployers
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, ObjectMeta, pod_template
 from portkey_migrate.inspection.assignment.references import settings_of
@@ -27,22 +29,20 @@ from portkey_migrate.systems import helm
 _EQUAL = "equal"
 
 
-class SeedForChart(CopySecret):
+class SeedForChart(StepOnSecret, CopyOfTask):
     """Copies a Secret of a release on K3s unless Talos has it, with the annotations by which Helm takes it into that release."""
 
     kind = "seed-for-chart"
-    on_rollback = OnRollback.NOTHING
-    sharing = Sharing.NONE
     verbs = ("get", "create")
     release: str
 
-    def if_different(self, original: Object, copy: Object, context: Context) -> Fields:
-        return {}
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return super().desired(observed, context) if observed.object is None else {}
 
     def sent_only(self, context: Context) -> Fields:
         annotations = {annotation_path(name): value for name, value in helm.annotations_for(self.namespace, self.release).items()}
         label = f"metadata.labels.{escape_key('app.kubernetes.io/managed-by')}"
-        return {**super().sent_only(context), **annotations, label: "Helm", "immutable": None}
+        return {**super().sent_only(context), **annotations, label: "Helm", "immutable": None, annotation_path(LAST_APPLIED): None}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         on_k3s, on_talos = (_data(self.key, side, context) for side in ("source", "target"))

@@ -4,11 +4,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from posixpath import normpath
 
-from portkey_migrate.apps.copies.platform_records import Records, differing_fields, lacking_fields, read_records
-from portkey_migrate.apps.copies.platform_repetition import REPEAT, how_to_repeat, may_repeat
-from portkey_migrate.apps.copies.recorded_copies import Drift
+from portkey_migrate.apps.copies.platform_records import COPY_STEP, Drift, Records, differing_fields, drift_of_copy, lacking_fields, read_records
+from portkey_migrate.apps.copies.platform_repetition import REPEAT, how_to_repeat, may_repeat, repetition_of
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.platform.copy.task import drifts_of, pending_objects, unfinished_copies
+from portkey_migrate.apps.platform.seed import selections_of_finished_tasks
+from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
 from portkey_migrate.apps.workloads.host_paths import is_on_talos
 from portkey_migrate.apps.workloads.node_demands import label_node, shortfall_of
 from portkey_migrate.core.checks import check
@@ -19,7 +20,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, Fixes, file_lines
 from portkey_migrate.core.leaving_behind import lines_to_leave
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, is_prerelease, is_removed
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
@@ -221,21 +222,22 @@ def platform_copy_is_current(context: Context) -> CheckResult:
 
 
 def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
-    """Before K3s ends: the copies that lack a change of K3s. Each cluster has its own history of a Helm release."""
-    if not is_platform_copied(context):
-        return
-    fates = read_fates(context)
-    objects = fates.assignment.objects
+    """Before K3s ends: the copies of any task that lack a change of K3s. Each cluster has its own history of a Helm release."""
     records = read_records(context)
-    drifts = grouped((drift, key) for key, drift in drifts_of(fates, records, context).items() if not is_helm_revision(objects[key]))
+    tasks = selections_of_finished_tasks(context)
+    found = {key: drift_of_copy(key, records, context) for key in tasks}
+    if is_platform_copied(context):
+        fates = read_fates(context)
+        found |= {key: drift for key, drift in drifts_of(fates, records, context).items() if not is_helm_revision(fates.assignment.objects[key])}
+    drifts = grouped((drift, key) for key, drift in found.items())
     subject = subject_of_the_platform(context.plan)
-    if outdated := _names(drifts.get(Drift.OUTDATED, ())):
-        what = f"since the platform was copied, K3s has changed {listed(outdated)}"
-        yield report(context, "settings", outdated, what, how_to_repeat(context), subject=subject)
+    for name, keys in grouped((tasks[key].name if key in tasks else "", key) for key in drifts.get(Drift.OUTDATED, ())).items():
+        what = f"since {f'task {name} ran' if name else 'the platform was copied'}, K3s has changed {listed(_names(keys))}"
+        yield report(context, "settings", _names(keys), what, [repetition_of(tasks[keys[0]])] if name else how_to_repeat(context), subject=subject)
     if conflicts := drifts.get(Drift.CONFLICT, ()):
         differing = _names(conflicts)
         what = f"K3s has changed {listed(differing)}, and `migrate` does not replace the copy on Talos"
-        yield report(context, "settings", differing, what, [_make_equal(key, context) for key in conflicts], subject=subject)
+        yield report(context, "settings", differing, what, [fix for key in conflicts for fix in _make_equal(key, context)], subject=subject)
     deleted = _deleted_on_k3s(records, context)
     if granting := sorted(key for key in deleted if key.kind in _GRANTING):
         what = f"Talos still grants access through {listed(_names(granting))}, which K3s no longer has"
@@ -245,19 +247,22 @@ def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
         yield warn(f"since the platform was copied, K3s has lost {listed(left_over)}", "no upgrade removes the copies, so delete them on Talos")
 
 
-def _make_equal(key: ObjectKey, context: Context) -> Fix:
-    [name] = _names([key])
-    return Fix(f"change or replace {name} on Talos, so that it has the same {listed(differing_fields(key, context))} as on K3s")
+def _make_equal(key: ObjectKey, context: Context) -> list[Fix]:
+    if key.kind == "Secret":
+        original, copy = (context.get(key.ref(side)).object or {} for side in CLUSTERS)
+        if differing_keys(original, copy):
+            return [*make_equal(original, copy, context)]
+    return [Fix(f"change or replace {_names([key])[0]} on Talos, so that it has the same {listed(differing_fields(key, context))} as on K3s")]
 
 
 def _deleted_on_k3s(records: Records, context: Context) -> list[ObjectKey]:
-    """Helm deletes old revisions by itself."""
-    if not context.clusters_run_together:
+    """Helm deletes old revisions by itself. What another task has copied can belong to an app that has left K3s."""
+    if not (context.clusters_run_together and is_platform_copied(context)):
         return []
     on_k3s = read_cluster(context, "source")
     on_talos = read_cluster(context, "target")
     gone = (key for key in records.copies if key not in on_k3s and key.kind not in on_k3s.unread and key not in records.changed_on_k3s)
-    return [key for key in gone if key in on_talos and not is_helm_revision(on_talos[key])]
+    return [key for key in gone if records.copies[key].step == COPY_STEP and key in on_talos and not is_helm_revision(on_talos[key])]
 
 
 def _names(keys: Sequence[ObjectKey] | set[ObjectKey]) -> list[str]:

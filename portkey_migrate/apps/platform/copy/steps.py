@@ -1,4 +1,4 @@
-"""The steps that copy one object of the platform, and wait until the copy works. A rollback leaves the copies in place."""
+"""The steps with which tasks copy one object, and wait until the copy works. A rollback leaves the copies in place."""
 
 from collections.abc import Sequence
 from typing import Any, ClassVar
@@ -6,8 +6,7 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.copies.cluster_ips import fix_for_cluster_ip, with_cluster_ip
 from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of, removed_fields
 from portkey_migrate.apps.copies.node_ports import fix_for_node_port, require_free_node_ports, with_node_ports
-from portkey_migrate.apps.copies.platform_records import COPY_STEP, DECLARED, Records, drift_of_copy, is_fixed, read_records, record_of
-from portkey_migrate.apps.copies.recorded_copies import Drift, with_record
+from portkey_migrate.apps.copies.platform_records import COPY_STEP, Drift, Records, drift_of_copy, is_fixed, read_records, with_record
 from portkey_migrate.apps.local_time.copies import zone_of_schedule
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.objects.namespace import MakeNamespace
@@ -22,9 +21,8 @@ from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, split_path, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.findings import Finding
-from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import OnRollback, Retry
+from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, short_kind
 from portkey_migrate.inspection.nodes.placement import is_selected
 from portkey_migrate.inspection.objects import writers
@@ -44,7 +42,7 @@ _BINDING = ("spec.volumeName", "spec.selector", "spec.dataSource", "spec.claimRe
 _READ = "objects of the step"
 
 
-class _OfPlatform(StepOnTalos):
+class OfPlatform(StepOnTalos):
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
     on_rollback = OnRollback.NOTHING
 
@@ -65,15 +63,22 @@ class MakeNamespaceOfComponents(MakeNamespace):
         return self.namespace != "kube-system" and any(map(needs_privileged, specs))
 
 
-class CopyAsItRuns(_OfPlatform):
-    """Creates an object as K3s has it, unless Talos has one of its name. A repetition replaces a copy that only K3s has changed.
+class CopyOfTask(Step):
+    """How each task copies an object: as K3s has it, unless Talos has one of its name. A repetition replaces a copy that only K3s has changed.
 
     The values of a chart can be secret, and end up in any kind. So the journal gets only a digest of the content.
+    A derived step names the object, with the fields that the journal stores for its kind.
     """
 
-    kind = COPY_STEP
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch")
-    retry = Retry.RENEWED
+    on_rollback = OnRollback.NOTHING
+
+    @property
+    def key(self) -> ObjectKey:
+        raise NotImplementedError
+
+    def ref(self, context: Context) -> Ref:
+        return self.key.ref("target")
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """It reads each object once for an attempt, because a CRD can have a megabyte."""
@@ -81,7 +86,9 @@ class CopyAsItRuns(_OfPlatform):
         context.observations[_READ] = {ref: observed.object}
         return observed
 
-    def _as_read(self, ref: Ref, context: Context) -> Object | None:
+    def as_read(self, side: str, context: Context) -> Object | None:
+        """The original or the copy."""
+        ref = self.key.ref(side)
         read: dict[Ref, Object | None] = context.observations.setdefault(_READ, {})
         if ref not in read:
             read[ref] = context.get(ref).object
@@ -89,33 +96,31 @@ class CopyAsItRuns(_OfPlatform):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None:
-            if self.object_kind == "Service":
+            if self.key.kind == "Service":
                 require_free_node_ports(self.ref(context), context)
-            return {MADE_BY_FIELD: context.key} if self._as_read(self._original, context) is not None else None
-        if Records.__name__ not in context.observations:  # only those of earlier runs count, so they are read once
-            context.observations[Records.__name__] = read_records(context)
-        records = context.observations[Records.__name__]
+            return {MADE_BY_FIELD: context.key} if self.as_read("source", context) is not None else None
+        records = records_of_earlier_runs(context)
         lacks_its_record = self.key in records.unrecorded and value_at(observed.object, MADE_BY_FIELD)
         return {MARK_FIELD: context.key} if lacks_its_record or drift_of_copy(self.key, records, context) is Drift.OUTDATED else {}
 
     def sent_only(self, context: Context) -> Fields:
-        original = self._as_read(self._original, context)
+        original = self.as_read("source", context)
         if original is None:
             return {}
-        return {**self._content(original, context), **zone_of_schedule(self.object_kind, original, context.plan.source.timezone)}
+        return {**self._content(original, context), **zone_of_schedule(self.key.kind, original, context.plan.source.timezone)}
 
     def _content(self, original: Object, context: Context) -> Fields:
-        copy = self._as_read(self.ref(context), context)
+        copy = self.as_read("target", context)
         if copy is not None and is_fixed(self.key, copy):
             return {}
-        if rule_of(self.object_kind).clean or self.object_kind in (CLAIM, "PersistentVolume"):
+        if rule_of(self.key.kind).clean or self.key.kind in (CLAIM, "PersistentVolume"):
             return self._cleaned(original, copy, context)
         withheld = requests_of(original, moves_at_once=context.plan.moves_at_once)
         withheld += [REPLICAS, *(_AUTHORITIES if _has_a_controller(original) else ())] if copy is not None else []
         withheld += ["data"] if original.get("type") == ACCOUNT_TOKEN else []  # Talos fills in a token of its own
         fields = self._metadata(original, context)
         annotations = [*fields.pop(COPY_ANNOTATIONS), *([LAST_APPLIED] if copy is None else [])]
-        content = copy_of(self._original, context, annotations)
+        content = copy_of(self.key.ref("source"), context, annotations)
         fields |= {**content, "copy-content": {**content["copy-content"], "without": withheld}}
         if copy is None:
             return {"apiVersion": original["apiVersion"], **fields}
@@ -124,7 +129,7 @@ class CopyAsItRuns(_OfPlatform):
 
     def _metadata(self, original: Object, context: Context) -> dict[str, Any]:
         """The labels, and the names of the annotations."""
-        if self.object_kind == "Secret":
+        if self.key.kind == "Secret":
             mirrored = writers.original_of(original)
             has_original = mirrored is None or context.exists(mirrored.ref("target"))
             return {COPY_ANNOTATIONS: [], **writers.metadata_of_a_copy(original, has_original=has_original)}
@@ -134,32 +139,48 @@ class CopyAsItRuns(_OfPlatform):
 
     def _cleaned(self, original: Object, copy: Object | None, context: Context) -> Fields:
         """The content of a kind that holds no secret, and to which its cluster adds fields."""
-        content = cleaned(self.object_kind, original)
-        dropped = dict.fromkeys(path for path in cleaned(self.object_kind, copy) if not path.startswith("metadata.")) if copy is not None else {}
-        if self.object_kind == "Service":
+        content = cleaned(self.key.kind, original)
+        dropped = dict.fromkeys(path for path in cleaned(self.key.kind, copy) if not path.startswith("metadata.")) if copy is not None else {}
+        if self.key.kind == "Service":
             if context.plan.moves_at_once and (addresses := value_at(original, "spec.externalIPs")):
                 content["spec.externalIPs"] = addresses
             content = dict(with_cluster_ip(self.ref(context), with_node_ports(self.ref(context), content, context), context))
-        elif self.object_kind == "PersistentVolume" or (self.object_kind == CLAIM and not _has_its_volume(original, context)):
+        elif self.key.kind == "PersistentVolume" or (self.key.kind == CLAIM and not _has_its_volume(original, context)):
             content = {path: value for path, value in content.items() if not path.startswith(_BINDING)}
-            if self.object_kind == CLAIM and not _has_its_class(original, context):
+            if self.key.kind == CLAIM and not _has_its_class(original, context):
                 content.pop("spec.storageClassName", None)
         return {path: None for path in dropped if path not in content and not any(other.startswith(path) for other in content)} | content
 
     def fix_for(self, refusal: SendRefused) -> Fixes:
-        other = f"correct it on K3s, create this object on Talos yourself, or add {self.key.as_in_plans} to `leave-behind.objects`"
-        return fix_for_node_port(refusal) or fix_for_cluster_ip(refusal) or other
+        return fix_for_node_port(refusal) or fix_for_cluster_ip(refusal)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.is_noop:
             return ok("Talos has it already" if change.after is not None else "K3s no longer has it")
-        original = self._as_read(self._original, context)
+        original = self.as_read("source", context)
         copy = context.get(change.ref).object
         if original is None or copy is None:
             return super().verify(change, context)
-        result = ok().changed(values={DECLARED: list(record_of(self.key, original, copy, context))})
-        is_read_by_apps = self.object_kind == "Secret" or not is_kubernetes_group(group_and_kind(self.object_kind)[0])
-        return with_record(result, self.key, context) if is_read_by_apps else result
+        return with_record(ok(), self.key, original, copy, context)
+
+
+class CopyAsItRuns(OfPlatform, CopyOfTask):
+    """Copies an object of the platform."""
+
+    kind = COPY_STEP
+    retry = Retry.RENEWED
+
+    def fix_for(self, refusal: SendRefused) -> Fixes:
+        other = f"correct it on K3s, create this object on Talos yourself, or add {self.key.as_in_plans} to `leave-behind.objects`"
+        return super().fix_for(refusal) or other
+
+
+def records_of_earlier_runs(context: Context) -> Records:
+    """The steps of one run need only these, so they are read once."""
+    if Records.__name__ not in context.observations:
+        context.observations[Records.__name__] = read_records(context)
+    records: Records = context.observations[Records.__name__]
+    return records
 
 
 class ReturnFieldsOfDefinition(ReturnFields):
@@ -203,7 +224,7 @@ def _with_own_authorities(original: Object, copy: Object) -> Fields:
 # ---- waiting ----
 
 
-class _Await(_OfPlatform):
+class _Await(OfPlatform):
     """Changes nothing."""
 
     verbs = ("get",)

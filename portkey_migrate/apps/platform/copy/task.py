@@ -6,8 +6,7 @@ request until their Pods run. Nothing is waited for before that.
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from portkey_migrate.apps.copies.platform_records import Records, drift_of_copy, read_records
-from portkey_migrate.apps.copies.recorded_copies import Drift
+from portkey_migrate.apps.copies.platform_records import Drift, Records, drift_of_copy, read_records
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import ReturnFields
 from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents, ReturnFieldsOfDefinition

@@ -161,7 +161,7 @@ def finish_after_further_renewals(home):
     for cluster in home.clusters:
         renew_certificate(cluster, CA)
     refusal = home.do("finish", status=BLOCKED)
-    assert all(words in refusal for words in (newest["metadata"]["name"], "migrate advance task seed-gitops-keys", f"Secret/{CA} differs"))
+    assert all(words in refusal for words in (newest["metadata"]["name"], "migrate advance task seed-gitops-keys", f"Secret/{CA}"))
     home.do("advance task seed-gitops-keys")
     make_the_controllers_equal(home, refusal)
     follow_the_remedy(home, "", "everything-is-assigned")

@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 from portkey_migrate.apps.pods.helper_pods import is_for_one_pod
 from portkey_migrate.apps.volsync import replication_sources, secret_of
 from portkey_migrate.apps.workloads.members import Workload, claims_of, replicated_claims
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import Context, is_finished
+from portkey_migrate.core.cluster.names import LOCAL_PATH
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.leaving_behind import lines_to_leave
@@ -22,7 +23,8 @@ from portkey_migrate.data.volumes.separate_copies import Separation
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object
 from portkey_migrate.inspection.assignment.reading import refuse
-from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS, data_folders, folders_left_behind, only_node
+from portkey_migrate.inspection.nodes import node_liveness
+from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS, MachineData, data_folders, folders_left_behind, only_node
 from portkey_migrate.inspection.storage.nfs import is_smb, overlap, share_of, shares_of_pod
 from portkey_migrate.inspection.storage.ways import HOST_PATH, NFS, SMB, Ways, rbd_image_of, storage_of, way_without_copy
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -140,12 +142,24 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
     backups = [backup for namespace in namespaces for backup in replication_sources(context, "source", namespace)]
     exports = not app.moves_alone
     return {
-        "volumes": tuple(replace(volume, way=EXPORT) if exports and volume.way == COPY else volume for volume in volumes),
+        "volumes": tuple(_exported(volume, assignment, context) if exports and volume.way == COPY else volume for volume in volumes),
         "shares": shares,
         "concurrent_shares": _concurrent_shares(app, shares, volumes),
         "databases": read_databases(app, workloads),
         "backups": tuple(backup for claim in claims for backup in _backups(app, claim, names, backups)),
     }
+
+
+def _exported(volume: Volume, assignment: Assignment, context: Context) -> Volume:
+    """The volume with the node on whose disk it is, if any. A PV for a directory need not name its node, so its Pods have to tell."""
+    if volume.folder or volume.share:
+        return replace(volume, way=EXPORT)
+    on_machines = context.remembered("data on machines", lambda: [*MachineData(assignment.index).on_machines()])
+    nodes = [min(data.machines) for data in on_machines if data.volume == volume.volume and data.is_local]
+    if not nodes and storage_of(volume_of(assignment, ObjectKey(CLAIM, volume.namespace, volume.claim))) == LOCAL_PATH:
+        pods = assignment.index.list("source", "Pod", volume.namespace)
+        nodes = node_liveness.nodes_of([pod for pod in pods if volume.claim in node_liveness.claims_of(pod) and not is_finished(pod)])
+    return replace(volume, way=EXPORT, node=nodes[0] if len(nodes) == 1 else "")
 
 
 def _refuse_mounted_claims_without_a_volume(app: App, mounted: Sequence[ObjectKey], assignment: Assignment, context: Context) -> None:

@@ -1,6 +1,6 @@
 """Pods that `migrate` runs for a short time in the namespace of an app, for example to copy a volume. They pass its fence."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import count
 from typing import Any, Literal, NamedTuple, cast
 
@@ -207,32 +207,45 @@ def may_be_anywhere(context: Context, namespace: str, claim: str, side: Side = "
     return value_at(volume, "spec.csi") is not None
 
 
+class AppPod(NamedTuple):
+    """One Pod of a workload, as it will be on Talos."""
+
+    spec: Mapping[str, Any]  # without the selector that stops a DaemonSet
+    claims: Sequence[str]
+
+
+def pods_of_app(context: Context, side: Side, namespace: str) -> Iterator[AppPod]:
+    """The Pods of the app in one namespace. `side`: where their workloads are read."""
+    inventory = context.inventory
+    for member in inventory.members if inventory is not None else ():
+        if member.namespace != namespace:
+            continue
+        workload = context.get(member.ref(side)).object
+        spec = pod_spec(member.kind, with_node_names(context, member.kind, workload) if side == "source" else workload)
+        selector = {label: value for label, value in (spec.get("nodeSelector") or {}).items() if label != STOPPED_LABEL}
+        folders = claims_of({"spec": {"volumes": with_claims(spec.get("volumes") or (), namespace, inventory)}})
+        for claims in claims_of_pods(member.kind, workload, member.replicas):
+            yield AppPod({**spec, "nodeSelector": selector}, [*claims, *sorted(folders.difference(claims))])
+
+
 def place_of_app(context: Context, side: Side, namespace: str, claim: str) -> Place:
     """A new volume is created on the node of the first Pod that uses it. All volumes of a Pod of the app have to be where that Pod can run.
 
     `side`: where the workload is read, which says on which nodes its Pods can run.
     """
     inventory = context.inventory
-    if inventory is None:
+    pod = next((pod for pod in pods_of_app(context, side, namespace) if claim in pod.claims), None)
+    if inventory is None or pod is None:
         return {}
     reused = {volume.claim for volume in inventory.reused if volume.namespace == namespace and not volume.disk}  # K3s may still use them
-    for member in inventory.members:
-        workload = context.get(member.ref(side)).object if member.namespace == namespace else None
-        spec = pod_spec(member.kind, with_node_names(context, member.kind, workload) if side == "source" else workload)
-        folders = claims_of({"spec": {"volumes": with_claims(spec.get("volumes") or (), namespace, inventory)}})
-        for of_pod in claims_of_pods(member.kind, workload, member.replicas):
-            if claim in (claims := [*of_pod, *sorted(folders.difference(of_pod))]):
-                affinity = value_at(spec, "affinity.nodeAffinity")
-                others = {f"other-{n}": other for n, other in enumerate(claims) if other != claim and other not in reused}
-                selector = {label: value for label, value in (spec.get("nodeSelector") or {}).items() if label != STOPPED_LABEL}
-                return {
-                    **({"nodeSelector": selector} if selector else {}),
-                    **({"tolerations": spec["tolerations"]} if spec.get("tolerations") else {}),
-                    **({"affinity": {"nodeAffinity": affinity}} if affinity else {}),
-                    # Without a mount, they only take part in the choice of the node.
-                    "volumes": [{"name": name, "persistentVolumeClaim": {"claimName": other}} for name, other in others.items()],
-                }
-    return {}
+    affinity = value_at(pod.spec, "affinity.nodeAffinity")
+    others = {f"other-{n}": other for n, other in enumerate(pod.claims) if other != claim and other not in reused}
+    return {
+        **{key: pod.spec[key] for key in ("nodeSelector", "tolerations") if pod.spec.get(key)},
+        **({"affinity": {"nodeAffinity": affinity}} if affinity else {}),
+        # Without a mount, they only take part in the choice of the node.
+        "volumes": [{"name": name, "persistentVolumeClaim": {"claimName": other}} for name, other in others.items()],
+    }
 
 
 def with_claims(volumes: Sequence[Mapping[str, Any]], namespace: str, inventory: AppInventory | None) -> list[Mapping[str, Any]]:

@@ -1,6 +1,6 @@
 """Where the local data of each app will be at the end of a plan. It follows from the plan alone, so no cluster is asked."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
@@ -9,8 +9,9 @@ from portkey_migrate.core.model import App, Node, Plan
 from portkey_migrate.core.model.boards import BOARDS, CARD
 from portkey_migrate.core.model.ways import DISK
 from portkey_migrate.core.text import listed
+from portkey_migrate.data.exports.restore_nodes import machines_at_start
+from portkey_migrate.inspection.nodes.on_talos import heirs_of
 
-_BEFORE_TALOS = ("planned", "prepared", "exported")
 _COLUMNS = (Column("LOCAL DATA OF"), Column("ON K3S"), Column("AT THE END", folds=True))
 
 
@@ -28,21 +29,9 @@ class DataPlace(NamedTuple):
 
 def places_of_data(plan: Plan) -> tuple[DataPlace, ...]:
     """An app that keeps a data disk has its volumes where that disk is, which the plan does not say."""
-    arrivals = _machines_at_moves(plan)
+    arrivals = {name: machines_at_start(plan, name) or [] for name, app in plan.apps.items() if app.data_on}
     apps = (app for app in plan.apps.values() if arrivals.get(app.name) and not any(volume.way == DISK for volume in app.volumes.values()))
     return tuple(chain.from_iterable(_of_app(app, arrivals[app.name], plan) for app in apps))
-
-
-def _machines_at_moves(plan: Plan) -> Mapping[str, Sequence[str]]:
-    joined: list[str] = []
-    arrivals: dict[str, Sequence[str]] = {}
-    for item in chain.from_iterable(chain.from_iterable(phase.items for phase in plan.phases)):
-        kind, _, name = item.subject.partition("/")
-        if kind == "node" and item.to == "joined":
-            joined.append(name)
-        elif kind == "app" and item.to not in _BEFORE_TALOS:
-            arrivals.setdefault(name, tuple(joined))
-    return arrivals
 
 
 def _of_app(app: App, arrives_on: Sequence[str], plan: Plan) -> Iterator[DataPlace]:
@@ -51,7 +40,8 @@ def _of_app(app: App, arrives_on: Sequence[str], plan: Plan) -> Iterator[DataPla
     on_talos = [destination for destination in destinations if (destination.app, destination.side) == (app.name, "target")]
     for machine, medium in app.data_on.items():
         taken_to = [destination.machine for destination in on_talos if not destination.claims or destination.machine == machine]
-        ends = taken_to[-1:] or arrives_on
+        restored_on = [name for name in heirs_of(machine, plan.node_names, stays=False) if plan.moves_at_once and name in arrives_on]
+        ends = taken_to[-1:] or restored_on[:1] or arrives_on
         yield DataPlace(app.name, machine, ends, [end for end in ends if medium == "disk" and _has_only_a_card(plan.nodes.get(end))])
 
 

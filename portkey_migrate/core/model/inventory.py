@@ -139,7 +139,7 @@ class Volume:
     way: str = ""  # one of `ways.py`; "": an earlier release began the move (see `AppInventory.way_of`)
     share: str = ""  # "server:/path" if it is on a file server
     folder: str = ""  # the hostPath that Pods mount without a claim. The move creates the claim and the volume for it, on both clusters
-    node: str = ""  # the node that has that folder
+    node: str = ""  # the node that has that folder, or the files of an exported local volume
     target_class: str = ""  # the StorageClass of its copy; "": the same name as on the source if the target has it, else the default one
     target_size: str = ""  # of its copy; "": as on the source
     qualified: bool = False  # the app has a claim of this name in another namespace

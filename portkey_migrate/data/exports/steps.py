@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.pods.helper_pods import PATIENCE, may_be_anywhere, node_of_app, place_of_app
+from portkey_migrate.apps.pods.helper_pods import PATIENCE, may_be_anywhere, node_of_app
 from portkey_migrate.apps.pods.helper_starts import pending_pod
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
@@ -16,6 +16,7 @@ from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, RESTORE, TRIAL, Job, exports_of
+from portkey_migrate.data.exports.restore_nodes import place_of_restore
 from portkey_migrate.systems.k3s import object_file
 
 _PAUSE, _LONGEST_PAUSE = 2.0, 10.0  # seconds between two looks at the progress
@@ -136,7 +137,7 @@ class RestoreVolume(TryRestore):
 
     def sent_only(self, context: Context) -> Fields:
         """The app does not exist on Talos yet. Where its Pods can run is read from the workload on K3s."""
-        return {**super().sent_only(context), "place": place_of_app(context, "source", self.namespace, self.claim)}
+        return {**super().sent_only(context), "place": place_of_restore(context, self.namespace, self.claim)}
 
 
 class EndExport(Step):

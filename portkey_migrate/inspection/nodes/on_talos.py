@@ -37,6 +37,15 @@ def label_that_stands_for(machine: str) -> str:
     return f"stands-for-{machine}"[:63].rstrip("-.")
 
 
+def heirs_of(node: str, names: Mapping[str, str], *, stays: bool) -> list[str]:
+    """The Talos nodes for the local volumes of a K3s node in an all-at-once migration, the best one first.
+
+    `names`: the plan's `node-names`. `stays`: the Pods may need this very machine, for a device or by a selector that is not rewritten.
+    """
+    other = names.get(node, node)
+    return [*dict.fromkeys((node, other) if stays else (other, node))]
+
+
 def architecture_on_talos(on_k3s: str) -> str:
     """Talos has no build for 32-bit ARM."""
     return "arm64" if on_k3s == ARM_32 else on_k3s

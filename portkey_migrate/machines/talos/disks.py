@@ -2,18 +2,20 @@
 
 import math
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from itertools import chain
 from pathlib import PurePosixPath
-from typing import Any
+from typing import Any, NamedTuple
 
+from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import LOCAL_PATH
 from portkey_migrate.core.errors import Blocked, MigrateError
 from portkey_migrate.core.findings import judged, report
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import AppInventory, Node, Plan, Ref, Volume, value_at
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.hardware import Hardware
@@ -21,9 +23,11 @@ from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.exports.repository import exports_of
+from portkey_migrate.data.exports.restore_nodes import nodes_for_volumes
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import machine_of
-from portkey_migrate.inspection.nodes.machine_data import MachineData, only_node
+from portkey_migrate.inspection.nodes.machine_data import MachineData, data_folders, only_node
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, architecture_on_talos
 from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.inspection.storage.longhorn_scheduling import Replicas
@@ -66,6 +70,8 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
 
 #: Values of the result of `talos-disks-have-room` in an all-at-once migration: the size of each node's disk, and the bytes that go to them.
 _DISKS, _CONTENT = "disk_sizes", "content"
+#: Two more, by node: the bytes that certainly go to it, and all that can.
+_LEAST, _MOST = "least_content", "most_content"
 _PLACED_BLINDLY = "Kubernetes places volumes regardless of disk space"
 
 
@@ -125,7 +131,7 @@ def talos_disks_have_room(context: Context) -> CheckResult:
     images, disks = image_bytes(context.list("source", "Node"), context.list("source", "Pod")), disk_sizes(context, plan)
     longhorn = longhorn_room.read_storage(context, disks)
     elsewhere = longhorn.apart_from_talos
-    sizes = {one: size for one, size in volume_sizes(context, plan).items() if (one.folder or f"{one.namespace}/{one.claim}") not in elsewhere}
+    sizes = {one: size for one, size in volume_sizes(context, plan).items() if _name_of(one) not in elsewhere}
     measured = [size for size in sizes.values() if size is not None]
     known = sum(measured)
     data = sum(quantity(volume.size) if size is None else size for volume, size in sizes.items())
@@ -140,21 +146,85 @@ def talos_disks_have_room(context: Context) -> CheckResult:
     lacks = [*lacks_of_longhorn(context, longhorn, fix)] if disks else []
     if refusal := next((lack for lack in lacks if not lack.passes and lack.remedies == lack.fixes), None):  # no line accepts it
         return refusal
+    on_longhorn = {claim.name for claim in chain(*longhorn.claims.values())}
+    loads = Loads({one: size for one, size in sizes.items() if _name_of(one) not in on_longhorn}, _restore_nodes(context))
+    least = {name: loads.measured_on(name) + _images_on(context, name) for name in disks if loads.measured_on(name)}
+    most = {name: known - loads.measured_elsewhere(name) + images for name in disks}
     if min(rooms) <= 0 or known + images > sum(rooms) or max(measured, default=0) > max(rooms):
         lacks.append(_too_little_room(plan, disks, found, fix))
-    elif plan.moves_at_once and known and (small := _smaller_than(known + images, disks)):
+    elif small := _smaller_than(least, disks):
+        lacks += [_too_small_for_its_volumes(context, name, loads, least, disks) for name in small]
+    elif plan.moves_at_once and known > loads.measured_on(*disks) and (small := _smaller_than(most, disks)):
         # A rolling migration copies a volume while its app runs. This one restores it when K3s is gone.
         lacks.append(_may_not_fit(plan, small, block(f"{found}. {_PLACED_BLINDLY}", fix)))
-    elif data and (small := _smaller_than(data + images, disks)) and not lacks:
+    elif data and (small := _smaller_than({name: data - loads.full_elsewhere(name) + images for name in disks}, disks)) and not lacks:
         doubt = _PLACED_BLINDLY if len(measured) == len(sizes) else "Unmeasured volumes count as full"
         lacks.append(warn(f"{found}. {doubt}", f"only if a lot of data goes to {listed(small)}: {fix}"))
     result = worst_of(lacks, ok(found))
-    values = {**result.values, _DISKS: disks, _CONTENT: max(known, replicas) + images}
+    values = {**result.values, _DISKS: disks, _CONTENT: max(known, replicas) + images, _LEAST: least}
+    values[_MOST] = {name: max(content, replicas + images) for name, content in most.items()}
     return result.changed(values=values) if plan.moves_at_once and context.key else result
 
 
-def _smaller_than(content: float, disks: Mapping[str, float]) -> list[str]:
-    return [name for name, size in disks.items() if size and room_on(size) < content]
+def _smaller_than(contents: Mapping[str, float], disks: Mapping[str, float]) -> list[str]:
+    return [name for name, content in contents.items() if disks[name] and room_on(disks[name]) < content]
+
+
+def _name_of(volume: Volume) -> str:
+    return volume.folder or f"{volume.namespace}/{volume.claim}"
+
+
+class Loads(NamedTuple):
+    """The volumes that an all-at-once migration restores on the disk of a certain node."""
+
+    sizes: Mapping[Volume, int | None]  # None: it was not measured
+    nodes: Mapping[Volume, str]
+
+    def on(self, *nodes: str) -> list[Volume]:
+        return [volume for volume in self.sizes if self.nodes.get(volume) in nodes]
+
+    def measured_on(self, *nodes: str) -> int:
+        return sum(self.sizes[volume] or 0 for volume in self.on(*nodes))
+
+    def measured_elsewhere(self, node: str) -> int:
+        return self.measured_on(*{*self.nodes.values()} - {node})
+
+    def full_elsewhere(self, node: str) -> float:
+        """The bytes on the other nodes, if each volume that was not measured is full."""
+        unmeasured = (volume for volume in self.on(*{*self.nodes.values()} - {node}) if self.sizes[volume] is None)
+        return self.measured_elsewhere(node) + sum(quantity(volume.size) for volume in unmeasured)
+
+
+def _restore_nodes(context: Context) -> dict[Volume, str]:
+    """Empty in a rolling migration, which leaves the choice to the scheduler."""
+    nodes: dict[Volume, str] = {}
+    for app, inventory in _apps_ahead(context, context.plan) if context.plan.moves_at_once else ():
+        nodes |= {volume: names[0] for volume, names in nodes_for_volumes(context, app, inventory).items() if names}
+    return nodes
+
+
+def _images_on(context: Context, node: str) -> int:
+    """Those of the Pods with a volume that run on a K3s node now. Any other Pod can start elsewhere."""
+    pods = (pod for pod in context.list("source", "Pod") if value_at(pod, "spec.nodeName") == node and (claims_of(pod) or data_folders(pod["spec"])))
+    return image_bytes(context.list("source", "Node"), pods)
+
+
+def _too_small_for_its_volumes(context: Context, name: str, loads: Loads, least: Mapping[str, float], disks: Mapping[str, float]) -> CheckResult:
+    plan = context.plan
+    volumes = loads.on(name)
+    room = max(room_on(disks[name]), 0) // GIB
+    what = f"{listed([*map(_name_of, volumes)])} will be restored on {name}, which needs {math.ceil(least[name] / GIB)} GiB and has {room:.0f} GiB"
+    larger = f"give {name} a disk of {disk_for(least[name])} GiB: set its `disk` or `install-disk` in phases/migration.yaml"
+    fixes: list[Fix] = [FileEdit(larger)]
+    spare = {other: room_on(size) - least.get(other, 0) for other, size in disks.items() if other != name and size}
+    for other in sorted((other for other in spare if spare[other] >= least[name]), key=spare.__getitem__, reverse=True):
+        names = {**plan.node_names, **dict.fromkeys((volume.node for volume in volumes if volume.node), other)}
+        moved = _restore_nodes(replace(context, plan=replace(plan, node_names=names)))
+        if all(moved.get(volume) == other for volume in volumes):
+            fixes.append(FileEdit(f"or restore them on {other}, with this line in that file", yaml_writer.entry("node-names", names)))
+            break
+    refusal = block(what, fixes)
+    return _may_not_fit(plan, [name], refusal) if name in _with_further_volumes(plan) else refusal
 
 
 def _too_little_room(plan: Plan, disks: Mapping[str, float], found: str, fix: str) -> CheckResult:
@@ -190,13 +260,16 @@ def room_on_smaller_disk(context: Context, size: float) -> CheckResult:
     plan = context.plan
     if not plan.moves_at_once and context.machine is not None and not context.machine.is_last_server:
         return talos_disks_have_room(context)
-    content = _at_begin_of_downtime(context).get(_CONTENT)
+    found = _at_begin_of_downtime(context)
+    name = context.node.name if context.node is not None else ""
+    content = found.get(_MOST, {}).get(name, found.get(_CONTENT))
     if content is None:
         content = sum(backup["bytes"] for backup in exports_of(context).sizes()) if plan.moves_at_once else 0
     if content < room_on(size):
         return skip("the smaller disk holds the data")
     refusal = block(f"Talos and its data need a disk of {disk_for(content)} GiB", "name a larger disk in the plan")
-    has_other_disks = len(plan.nodes) > 1 or _with_further_volumes(plan)
+    holds_its_own = found.get(_LEAST, {}).get(name, 0) <= room_on(size)
+    has_other_disks = (len(plan.nodes) > 1 and holds_its_own) or _with_further_volumes(plan)
     return _may_not_fit(plan, [context.node.name], refusal) if context.node is not None and has_other_disks and room_on(size) > 0 else refusal
 
 
@@ -209,13 +282,23 @@ def volume_sizes(context: Context, plan: Plan) -> Mapping[Volume, int | None]:
 
 def _volumes(context: Context, plan: Plan) -> Iterator[Volume]:
     """Those that still have to move from the disks of K3s to those of Talos."""
-    for app in (f"app/{name}" for name, entry in plan.apps.items() if entry.copies and not context.migration.reached(f"app/{name}", "routed")):
+    for _, inventory in _apps_ahead(context, plan):
         on_machines = context.remembered("volumes on machines", lambda: {data.volume for data in MachineData(context).on_machines()})
+        for volume in inventory.copied:
+            if (volume.folder or volume.volume in on_machines) and volume.target_class in ("", LOCAL_PATH, "longhorn"):
+                yield volume
+
+
+def _apps_ahead(context: Context, plan: Plan) -> Sequence[tuple[str, AppInventory]]:
+    """The apps whose volumes still have to be copied, each with its inventory."""
+    return context.remembered("apps with volumes to copy", lambda: [*_read_apps_ahead(context, plan)])
+
+
+def _read_apps_ahead(context: Context, plan: Plan) -> Iterator[tuple[str, AppInventory]]:
+    for app in (name for name, entry in plan.apps.items() if entry.copies and not context.migration.reached(f"app/{name}", "routed")):
         with suppress(Blocked):  # `plan-can-finish` names an app that is refused
-            inventory = context.migration.expected(app)
-            for volume in inventory.copied if isinstance(inventory, AppInventory) else ():
-                if (volume.folder or volume.volume in on_machines) and volume.target_class in ("", LOCAL_PATH, "longhorn"):
-                    yield volume
+            if isinstance(inventory := context.migration.expected(f"app/{app}"), AppInventory):
+                yield app, inventory
 
 
 def _used_bytes(context: Context, volume: Volume) -> int | None:

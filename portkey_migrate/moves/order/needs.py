@@ -9,7 +9,7 @@ from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import is_finished, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import has_to_move
 from portkey_migrate.core.cluster.selectors import selects_labels
-from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
+from portkey_migrate.core.cluster.workloads import BUILT_IN, POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Node, Plan, value_at, ways
@@ -22,12 +22,13 @@ from portkey_migrate.data.discovery import Mount, list_mounts, pod_specs
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.nodes.architectures import Builds, lacking_images
-from portkey_migrate.inspection.nodes.devices import NVIDIA_LABEL, fixed_devices, has_device, has_portable_device, nodes_with_nvidia
+from portkey_migrate.inspection.nodes.devices import NVIDIA_LABEL, fixed_devices, has_device, has_portable_device, nodes_with_nvidia, opens_devices
 from portkey_migrate.inspection.nodes.k3s_servers import is_server, own_taints
 from portkey_migrate.inspection.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
-from portkey_migrate.inspection.nodes.on_talos import HOSTNAME, kept_taints, named_nodes, planned_labels, renamed
+from portkey_migrate.inspection.nodes.on_talos import HOSTNAME, heirs_of, kept_taints, named_nodes, planned_labels, renamed
 from portkey_migrate.inspection.nodes.placement import COMMON, Place, Resources, device_of, is_selected, quantity, requests_of, tolerates, without
+from portkey_migrate.inspection.storage.ways import NFS, SMB
 from portkey_migrate.machines.talos.disks import room_on
 from portkey_migrate.machines.talos.longhorn_room import Storage
 from portkey_migrate.moves.order.max_pods import DEFAULT_PODS, max_pods_on_talos, most_on_k3s
@@ -51,6 +52,7 @@ class Pod(NamedTuple):
     unbuilt: Mapping[str, str] = {}  # the further machines that they allow, each with an image that is not built for it
     repelled: frozenset[str] = frozenset()  # the further machines that only a taint forbids
     mounts: Collection[str] = ()  # each by the name of its `Mount`
+    volumes_from: str = ""  # the machine of K3s with its volumes, if `node-names` could let it run elsewhere
 
 
 class AppNeeds(NamedTuple):
@@ -283,6 +285,8 @@ class Needs:
         sizes = {mount.name: self.sizes.get(mount.name, quantity(mount.size) * self.counts_claims) for mount in local}
         sizes |= dict.fromkeys(self.longhorn.apart_from_talos, 0.0)
         on_disks = [found for found in data if ways.way_of_folder(found.name, app.volumes) == ways.DISK]
+        exported = (mount.name for mount in copied if mount.way == EXPORT and mount.storage not in (NFS, SMB))
+        restored = {name for name in exported if getattr(app.volumes.get(name), "storage_class", "") in ("", "local-path")}
         for workload in self.assignment.apps[app.name].workloads:
             pods = self._pods_of(workload)
             for pod in (self._for_talos(app.name, workload, pod) for pod in pods or self._templates(workload)):
@@ -297,7 +301,15 @@ class Needs:
                     placed = Pod(workload, _common(requests), frozenset(app.usb[:1] or named_nodes(pod["spec"]) or self.talos_nodes))
                 else:
                     placed = Pod(workload, requests, machines, is_apart=_avoids_its_like(pod))
-                yield self._with_images(placed._replace(mounts=mounted), pod, self.talos_nodes)
+                placed = self._with_images(placed._replace(mounts=mounted), pod, self.talos_nodes)
+                yield self._at_its_volumes(placed, pod, [found for found in data if found.name in restored and found.is_local])
+
+    def _at_its_volumes(self, pod: Pod, manifest: Object, restored: Sequence[Data]) -> Pod:
+        """A volume is restored on its own node if the Pod may run there (`data/exports/restore_nodes.py`)."""
+        stays = pod.workload.kind not in BUILT_IN or opens_devices(manifest["spec"])
+        on_k3s = next((min(found.machines) for found in restored if found.name in pod.mounts), "")
+        heirs = [name for name in heirs_of(on_k3s, self.plan.node_names, stays=stays) if name in pod.machines]
+        return pod._replace(machines=frozenset(heirs[:1]), volumes_from="" if stays else on_k3s) if heirs and len(pod.machines) > 1 else pod
 
     @cached_property
     def _on_machines(self) -> Sequence[Data]:

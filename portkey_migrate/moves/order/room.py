@@ -75,7 +75,12 @@ class Cluster:
             return ObstacleError(what, *ways_out, cause="a taint", change=Change(Remedy.REMOVE_TAINTS, tainted))
         what = f"{self.name} ({listed([*self.free], 3) or 'no node'}) has no capacity for {_described(group, pod)}: {why}"
         cause = f"the room on {self.name}"
-        if not any("pods" in lacking(free, pod.requests) for name, free in self.free.items() if name in pod.machines):
+        lacks_pods = any("pods" in lacking(free, pod.requests) for name, free in self.free.items() if name in pod.machines)
+        if pod.volumes_from and not lacks_pods:
+            on_one_node = f"{min(pod.machines)} gets the volumes of {_described(group, pod)}, and has no capacity for it: {why}"
+            other_node = f"restore them on another node with `node-names: {{{pod.volumes_from}: NODE}}`"
+            return ObstacleError(on_one_node, REPLAN, "lower the requests or replicas of apps", other_node, cause=cause)
+        if not lacks_pods:
             return ObstacleError(what, REPLAN, "add a node", "lower the requests or replicas of apps", AT_ONCE, cause=cause)
         ways_out = (REPLAN, "add a node", "lower the replicas of apps")
         if self.name == "K3s":

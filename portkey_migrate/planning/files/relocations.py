@@ -56,6 +56,9 @@ def _returns(home: Home) -> Iterator[Destination]:
 
 
 def _apps_that_return(home: Home) -> list[str]:
+    """An all-at-once migration restores each volume on its own node."""
+    if home.all_at_once:
+        return []
     return [*dict.fromkeys(back.app for back in _returns(home) if _machines_at_move(home, back.app) != [back.machine])]
 
 

@@ -72,6 +72,8 @@ def _has_ended(path: Path, wrote: Part | None, owners: Part | None) -> bool:
     """Whether a part goes with its proposal even if it is edited. A node that the owner has added was never proposed."""
     if path[:-1] == ("nodes",):
         return wrote is not None and not (owners and "new" in owners.children)
+    if path == ("return-volumes",):  # its answer is about the tasks that came with the question
+        return wrote is not None
     return path == ("all-at-once",) or path[:-1] == ("apps",)
 
 

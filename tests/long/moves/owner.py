@@ -84,7 +84,7 @@ def owner_of(folder, home, world="attic", app="notes"):
         if not name.startswith("["):
             return apply_scenario(simulation, name, app)
         verb, *arguments = json.loads(name)
-        reply = getattr(simulation.store, verb)(*arguments, *([] if verb == "get" else [INITIAL_WRITER]))
+        reply = getattr(simulation.store, verb)(*arguments, *([] if verb in ("get", "list") else [INITIAL_WRITER]))
         return (folder / "reply").write_text(json.dumps(reply))
 
     with pytest.MonkeyPatch.context() as patch:

@@ -53,6 +53,22 @@ def test_machine_with_the_least_data_is_freed_and_each_volume_returns(tmp_path):
     assert {place.app: [*place.at_the_end] for place in places_of_data(planned.plan)} == {"films": ["server"], "notes": ["left"], "wiki": ["right"]}
 
 
+def test_all_at_once_plan_returns_no_volume_because_each_is_restored_on_its_node(tmp_path):
+    planned = Planned(tmp_path, *HOME, FILMS, NOTES, WIKI, all_at_once=True)
+    assert (relocations(planned, "source"), relocations(planned, "target")) == ({}, {})
+    assert "return-volumes" not in planned.written
+    assert {place.app: [*place.at_the_end] for place in places_of_data(planned.plan)} == {"films": ["server"], "notes": ["left"], "wiki": ["right"]}
+
+
+def test_app_has_to_fit_on_the_node_on_which_its_volume_is_restored(tmp_path):
+    """Talos itself takes memory that K3s had left to the app."""
+    planned = Planned(tmp_path, HOME[0], Machine("left", memory=2), LOCAL_PATH, replace(NOTES, memory=1.8), all_at_once=True)
+    assert "left gets the volumes of Deployment notes/notes, and has no capacity" in planned.proof().message
+    assert "node-names" in str(planned.proof().fixes)
+    planned.plan = replace(planned.plan, node_names={"left": "server"})
+    assert planned.proof().passes
+
+
 def test_nothing_is_freed_if_a_machine_is_free(tmp_path):
     assert relocations(Planned(tmp_path, *HOME, FILMS, NOTES), "source") == {}
 

@@ -100,7 +100,7 @@ def test_kinds_of_an_own_chart_are_defined_before_it_and_their_chart_may_own_the
         managed_by("deploy@n1", manifest("ConfigMap/kube-system/local-path-config", annotations={FILE: "local-storage"})),
         manifest("ConfigMap/edge/of-a-hook", annotations={"helm.sh/hook": "pre-install"}),
         manifest("ServiceAccount/kube-system/namespace-controller"),
-        manifest("ClusterRole//system:basic-user"),
+        manifest("ClusterRole//system:basic-user", labels={"kubernetes.io/bootstrapping": "rbac-defaults"}),
         manifest("ClusterRole//portkey-migrate"),
         manifest("Lease/kube-system/leader"),
         manifest("PolicyReport.wgpolicyk8s.io/edge/scan"),

@@ -100,7 +100,8 @@ class Assignment:
         self.platform: Mapping[ObjectKey, str] = cluster.platform  # the workloads that look like platform, with their products
         workloads = grouped((key, name) for name, selection in selections.items() for key in selection.workloads)
         for key in index.workloads:
-            workloads.setdefault(key, [LEFT_BEHIND if key in left_behind else PLATFORM if key in cluster.platform else NOBODY])
+            of_platform = recorded.get(key, PLATFORM)  # one that has begun to move with an app is no component
+            workloads.setdefault(key, [LEFT_BEHIND if key in left_behind else of_platform if key in cluster.platform else NOBODY])
         fixed = {key: name for name, selection in selections.items() for key in sorted(selection.named)} | dict.fromkeys(left_behind, LEFT_BEHIND)
         fixed = {key: user for key, user in fixed.items() if key not in workloads}
         ownership = Ownership(index, cluster.references, cluster.deployers, workloads, fixed=fixed, recorded=recorded)

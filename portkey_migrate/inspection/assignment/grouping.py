@@ -6,7 +6,6 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 
 from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import REMOUNT
 from portkey_migrate.core.plan.secrets import is_secret_key
@@ -154,7 +153,7 @@ class Grouping:
             return False  # it also has users outside the cluster
         words = {word for word in store[0].name.split("-") if not _ROLE.fullmatch(word)}
         if words and all(any(words <= set(key.name.split("-")) for key in group) for group in users):
-            websites = (group for group in users if any(map(self._is_public, group)))
+            websites = (group for group in users if any(map(self._references.is_public, group)))
             return len({self._deployers.release_of(group[0]) or self._sources[group[0]] for group in websites}) <= 1
         readers = [*users, store] if is_common_namespace(store[0].namespace) else users
         return len(users) == 1 or (bool(set.intersection(*map(self._environments, readers))) and self._serves_one_app(users, ()))
@@ -207,12 +206,7 @@ class Grouping:
         """Whether groups look like parts of one app: at most one that is not named after it is public or has a Helm release of its own."""
         expected = {id(group) for group in named}
         foreign = [group for group in groups if id(group) not in expected and not all(map(self._is_store, group))]
-        return sum(any(self._is_public(key) or self._deployers.release_of(key) for key in group) for group in foreign) <= 1
-
-    def _is_public(self, key: ObjectKey) -> bool:
-        """Whether clients outside the cluster reach a workload, by a route in any namespace or at an address of its own."""
-        types = {value_at(self._index.objects[service], "spec.type") for service in self._references.of_kind(key, "Service")}
-        return bool(self._references.routes_of(key) or types & {"LoadBalancer", "NodePort"})
+        return sum(any(self._references.is_public(key) or self._deployers.release_of(key) for key in group) for group in foreign) <= 1
 
     def _app_of_agent(self, agent: ObjectKey) -> list[ObjectKey] | None:
         """The only app that is deployed with a DaemonSet and shares its name. Plans that do not name the DaemonSet still leave it to the platform."""

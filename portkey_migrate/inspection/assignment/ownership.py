@@ -80,9 +80,10 @@ class Ownership:
 
     def _companions(self, key: ObjectKey) -> Iterable[ObjectKey]:
         companions = self._references.companions.get(key, ())
-        # Talos gets a Prometheus of its own, but whether the history may end with K3s is the operator's decision.
-        is_history = self._index.top(key).kind == PROMETHEUS and PLATFORM in self.users[self._index.top(key)]
-        return [companion for companion in companions if companion.kind != CLAIM] if is_history else companions
+        # Talos gets a Prometheus or a webhook of its own, but whether their data may end with K3s is the operator's decision.
+        top = self._index.top(key)
+        is_asked = top.kind == PROMETHEUS or (top in self._index.workloads and self._references.is_needed_by_both_clusters(top))
+        return [companion for companion in companions if companion.kind != CLAIM] if is_asked and PLATFORM in self.users[top] else companions
 
     def _spread(self, user: str, keys: Iterable[ObjectKey], earlier: Collection[ObjectKey] = ()) -> None:
         """Adds a user to objects and to all that goes with them. `earlier`: objects whose users a better rule has found."""
@@ -138,10 +139,10 @@ class Ownership:
         labels = ObjectMeta(manifest).labels
         names = (*(labels[label] for label in _NAMING_LABELS if label in labels), *prefixes(key.name))
         places = (*((key.namespace, name) for name in names), source, None if is_common_namespace(key.namespace) else key.namespace)
-        if only := next((users for place in places if len(users := by_place.get(place, ())) == 1), None):
-            return only
+        if only := next((users for place in places if len(users := by_place.get(place, set())) == 1), None):
+            return only - {LEFT_BEHIND}  # a name or a neighbour does not show that the owner gives an object up
         if key.kind == "Service" and not value_at(manifest, "spec.selector") and neighbours:
-            return neighbours  # any Pod of the namespace can call it by its short name
+            return neighbours - {LEFT_BEHIND}  # any Pod of the namespace can call it by its short name
         is_beside_platform = key.namespace.startswith("kube-") or (PLATFORM in neighbours and len(neighbours - {PLATFORM}) <= 1)
         is_of_platform = is_forwarded or not key.namespace or is_beside_platform or self._is_rendered_with_platform(key)
         return {PLATFORM} if is_of_platform and (key.kind not in ROUTE_KINDS or is_forwarded or not backends) else ()

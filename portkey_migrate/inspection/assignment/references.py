@@ -15,6 +15,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import kind_name
+from portkey_migrate.inspection.assignment.api_calls import CALLERS, indispensable_services, services_behind
 from portkey_migrate.inspection.assignment.objects import CLAIM, LabelIndex, Object, ObjectIndex, ObjectMeta, short_kind
 from portkey_migrate.inspection.network.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS, TRAEFIK_GROUPS, other_backends, parts_of, rules_of
 
@@ -93,6 +94,7 @@ class References:
             f"ReferenceGrant.{GATEWAY_API}": self._grant,
             **{f"TraefikService.{group}": self._traefik_service for group in TRAEFIK_GROUPS},
             **dict.fromkeys(ROUTE_KINDS, self._route),
+            **dict.fromkeys(CALLERS, self._caller),
         }
         for key in index.keys:
             manifest = index.objects[key]
@@ -112,6 +114,20 @@ class References:
 
     def routes_of(self, workload: ObjectKey) -> list[ObjectKey]:
         return [route for service in self.of_kind(workload, "Service") for route in self.of_kind(service, *ROUTE_KINDS)]
+
+    def is_public(self, workload: ObjectKey) -> bool:
+        """Whether clients outside the cluster reach a workload, by a route in any namespace or at an address of its own."""
+        types = {value_at(self._index.objects[service], "spec.type") for service in self.of_kind(workload, "Service")}
+        return bool(self.routes_of(workload) or types & {"LoadBalancer", "NodePort"})
+
+    def callers_of(self, workload: ObjectKey) -> list[ObjectKey]:
+        """The webhook configurations, APIServices and CRDs for which the API server calls a workload."""
+        return [caller for service in self.of_kind(workload, "Service") for caller in self.of_kind(service, *CALLERS)]
+
+    def is_needed_by_both_clusters(self, workload: ObjectKey) -> bool:
+        """Whether a workload serves a webhook for Pods or the conversion of a CRD. Talos needs these before the first app, and K3s until the last."""
+        callers = (self._index.objects[key] for key in self.callers_of(workload))
+        return any(not self.companions[workload].isdisjoint(indispensable_services(caller)) for caller in callers)
 
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
         """The Services that a workload names in its settings."""
@@ -148,6 +164,10 @@ class References:
         if selector := value_at(service, "spec.selector"):
             for workload in self._index.pod_labels.select(key.namespace, {"matchLabels": selector}):
                 self._link(workload, key)
+
+    def _caller(self, key: ObjectKey, manifest: Object) -> None:
+        for service in services_behind(manifest):
+            self._link(service, key)
 
     def _endpoints(self, key: ObjectKey, endpoints: Object) -> None:
         self._link(ObjectKey("Service", key.namespace, ObjectMeta(endpoints).labels.get("kubernetes.io/service-name", key.name)), key)

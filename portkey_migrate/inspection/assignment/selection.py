@@ -1,6 +1,6 @@
 """Finds the workloads that the plan selects for an app: by `select`, or else by the app's name, and in the order of `members`."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
@@ -13,6 +13,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.deployers import kustomization_contents
 from portkey_migrate.inspection.assignment.external import ExternalServices
 from portkey_migrate.inspection.assignment.objects import CONTROLLERS, LabelIndex, ObjectIndex, ObjectMeta, is_common_namespace, short_kind
+from portkey_migrate.inspection.assignment.platform_parts import ROLES
 
 #: The kinds that an app has without `select` and `members`. Plans rely on exactly these.
 _BY_DEFAULT = ("Deployment", "StatefulSet", "CronJob")
@@ -47,7 +48,7 @@ def selectors_by_name(keys: Collection[ObjectKey]) -> tuple[Selector, ...]:
 class Selecting:
     """Applies the entries of a plan to a cluster. `gitops`: the product on K3s, as the plan names it."""
 
-    def __init__(self, index: ObjectIndex, platform: Collection[ObjectKey], gitops: str) -> None:
+    def __init__(self, index: ObjectIndex, platform: Mapping[ObjectKey, str], gitops: str) -> None:
         self._index, self._platform, self._gitops = index, platform, gitops
         self._labels = LabelIndex((key, ObjectMeta(index.objects[key]).labels) for key in index.workloads)
         self._applications = {key.name: index.objects[key] for key in index.of_kind("Application")}
@@ -104,7 +105,9 @@ class Selecting:
                 found += sorted(self._labels.select(selector.namespace, wanted) | self._index.pod_labels.select(selector.namespace, wanted))
             selection.named.update(found)
             if not selector.labels and not selector.names:
-                found = [key for key in self._index.workloads_in.get(selector.namespace, ()) if key not in self._platform]
+                present = self._index.workloads_in.get(selector.namespace, ())
+                # The plan can be older than the rights or the webhook that make the only workloads of its namespace look like components.
+                found = [key for key in present if key not in self._platform] or [key for key in present if self._platform[key] in ROLES]
             if not found and not selector.names:
                 labels = ",".join(f"{label}={value}" for label, value in selector.labels.items())
                 what = f"namespace {selector.namespace} has no workload{f' with the labels {labels}' if labels else ''}"

@@ -12,7 +12,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.known_products import PRODUCTS, of_driver
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.inspection.assignment.objects import Object, pod_template
-from portkey_migrate.inspection.assignment.platform_parts import main_image, product_of_image
+from portkey_migrate.inspection.assignment.platform_parts import product_of_pods
 from portkey_migrate.inspection.network.route_addresses import is_controller_service
 from portkey_migrate.inspection.storage.ways import storage_of
 from portkey_migrate.planning.k3s.contents import Contents
@@ -28,7 +28,7 @@ ROOK_CLUSTER = ROOK._replace(chart="rook-ceph-cluster")
 def component_of(workload: Object) -> str:
     """The product that a workload runs; "": none."""
     pods = pod_template(ObjectKey.of(workload), workload)
-    return product_of_image(main_image(pods)) if pods else ""
+    return product_of_pods(pods) if pods else ""
 
 
 def components(contents: Contents) -> list[str]:

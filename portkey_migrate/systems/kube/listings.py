@@ -8,7 +8,7 @@ from typing import Any
 
 from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.errors import Unreachable
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import unflatten, value_at
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Kind
 from portkey_migrate.systems.kube.mentions import MENTIONS, Mentions
 lazy from portkey_migrate.systems.kube.reader import Reader
@@ -28,6 +28,8 @@ DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})
 #: An ending Pod and its CiliumEndpoint outlive the step that has deleted their workload. What owners of these kinds own does not keep a namespace
 #: from being empty: such an owner is in the same namespace, so one that stays is listed itself.
 LISTED_OWNERS = frozenset({"Deployment", "ReplicaSet", "Pod", "Service"})
+_DEFINITION = "CustomResourceDefinition"
+_CONVERTER = "conversion.webhook.clientConfig.service"
 _PAGE_SIZE = "500"
 _CONNECTIONS = 3  # for the lists of all kinds. Each holds a page in the memory of the API server, which can be a small board
 
@@ -99,6 +101,21 @@ def add_mentions(kube: Reader, listing: Listing) -> None:
     listing.objects["Secret"] = [{**secret, **found.get(_place(secret), {})} for secret in listing.objects["Secret"]]
 
 
+def add_conversions(kube: Reader, listing: Listing) -> None:
+    """Gives the CRDs of a listing the Service of their conversion webhook. Only those that `reduced` has marked are read, because they are large."""
+    definitions = listing.objects.get(_DEFINITION, [])
+    for number, definition in enumerate(definitions):
+        if "spec" in definition:
+            for whole in _pages(kube, kube.catalog.remembered(_DEFINITION), "application/json", f"metadata.name={definition['metadata']['name']}"):
+                definitions[number] = {**definition, "spec": unflatten({_CONVERTER: value_at(whole["spec"], _CONVERTER)})}
+
+
+def _has_conversion_webhook(definition: Manifest) -> bool:
+    """The managed fields of an object are a part of its metadata, and show which fields it has."""
+    entries = definition["metadata"].get("managedFields") or ()
+    return any(value_at(entry, "fieldsV1.f:spec.f:conversion.f:webhook") is not None for entry in entries)
+
+
 def _place(manifest: Manifest) -> tuple[str, str]:
     return manifest["metadata"]["namespace"], manifest["metadata"]["name"]
 
@@ -125,8 +142,9 @@ def reduced(kind: Kind, item: Manifest) -> Manifest:
         metadata["managedFields"] = entries if is_claim else [{"manager": entry.get("manager", "")} for entry in entries]
     if LAST_APPLIED in (metadata.get("annotations") or {}):
         metadata["annotations"] = {key: value for key, value in metadata["annotations"].items() if key != LAST_APPLIED}
+    content: dict[str, Any]
     if kind.name in ONLY_METADATA:
-        content = {}
+        content = {"spec": {"conversion": {}}} if kind.name == _DEFINITION and _has_conversion_webhook(item) else {}
     elif "." in kind.name:  # scanners store reports of megabytes beside `spec`
         content = {key: item[key] for key in ("spec", "status", *(["value"] if kind.name == "Setting.longhorn.io" else [])) if key in item}
     else:

@@ -20,6 +20,7 @@ from portkey_migrate.systems.kube.listings import (
     ONLY_METADATA,
     InParallel,
     Manifest,
+    add_conversions,
     add_mentions,
     list_everything,
     one_by_one,
@@ -226,6 +227,15 @@ class KubeQuestions(Reader):
         answer: PodReply = {"status": reply.status, "body": reply.body[:_MAX_BODY].decode("utf-8", "replace")}
         return {**answer, "error": error} if error else answer
 
+    def silence_of_service(self, namespace: str, name: str, port: int) -> str:
+        """Why the API server cannot connect to a Service; "" if it can, also if that then refuses (facts/kubernetes#silent-services)."""
+        reply = self.get_once(f"{url('Service', namespace)}/https:{name}:{port}/proxy/", f"Service {name}", timeout=15.0)
+        if not reply.status:
+            self.require_answer()  # else it is not the Service that is silent
+            return "no reply within 15 s"
+        is_unreached = reply.status == HTTPStatus.SERVICE_UNAVAILABLE and any(words in reply.message for words in ("no endpoints", "dial "))
+        return reply.message if is_unreached else ""
+
     def kubelet_settings(self, node: str) -> Mapping[str, Any] | None:
         """The configuration with which a kubelet runs. None: it does not answer, or our role may not ask it."""
         if not self.can_i(verb="get", kind="Node", subresource="proxy", name=node)["allowed"]:
@@ -253,6 +263,7 @@ class KubeQuestions(Reader):
         listing = list_everything(self, without=LEFT_OUT, only_metadata=ONLY_METADATA, keep=reduced, in_parallel=in_parallel)
         if self.side == "source":
             add_mentions(self, listing)
+            add_conversions(self, listing)
         return {
             "kinds": {name: kind.namespaced for name, kind in listing.kinds.items()},
             "objects": [manifest for manifests in listing.objects.values() for manifest in manifests],

@@ -59,9 +59,22 @@ def test_label_joins_websites_only_if_it_is_named_after_them(whole, apps):
     assert list(proposed([*website("default", "shop", labels=labels), *website("default", "shop-admin", labels=labels)]).apps) == apps
 
 
-def test_website_with_the_name_of_a_platform_product_as_prefix_is_an_app():
-    parts = [workload("Deployment/edge/traefik", image="traefik:v3"), workload("Deployment/edge/traefik-cache")]
-    assert list(proposed([*parts, *website("edge", "traefik-login")]).apps) == ["traefik-login"]
+def test_part_of_a_product_is_known_by_its_account_or_label_and_not_by_its_name():
+    whole, account = {"app.kubernetes.io/part-of": "traefik"}, {"serviceAccountName": "proxy"}
+    parts = [
+        workload("Deployment/edge/traefik", image="traefik:v3", labels=whole, pods=account),
+        manifest("ServiceAccount/edge/proxy"),
+        workload("Deployment/edge/cache", labels=whole),
+        workload("Deployment/edge/logs", pods=account),
+    ]
+    assert list(proposed([*parts, workload("Deployment/edge/traefik-notifier")]).apps) == ["traefik-notifier"]
+    assert list(proposed([*parts, *website("edge", "login", labels=whole)]).apps) == ["login"]
+
+
+def test_label_that_all_workloads_have_makes_none_a_part_of_a_product():
+    labels = {"app.kubernetes.io/part-of": "home"}
+    parts = [workload("Deployment/edge/traefik", image="traefik:v3", labels=labels), workload("Deployment/edge/tunnel", labels=labels)]
+    assert list(proposed(parts).apps) == ["tunnel"]
 
 
 def test_database_joins_its_only_user_but_not_one_of_several():
@@ -111,18 +124,14 @@ def test_apps_of_one_name_get_different_names():
         ("registry.example:5000/traefik@sha256:00", "traefik"),
         ("ghcr.io/cloudnative-pg/postgresql:17", ""),
         ("registry.example/secsi-viewer:1", ""),
+        ("example.org/mirror/reloader:v1.4.0", "reloader"),
+        ("example.org/mirror/prometheus-config-reloader:v1", ""),
+        ("example.org/envoyproxy_gateway:v1", "envoy"),
+        ("example.org/mirror/controller:v1", ""),
     ],
 )
 def test_platform_is_recognized_by_whole_names(image, product):
     assert product_of_image(image) == product
-
-
-def test_unknown_controller_is_platform_only_with_rights_in_the_whole_cluster():
-    account = {"serviceAccountName": "thing"}
-    subjects = [{"kind": "ServiceAccount", "namespace": "thing", "name": "thing"}]
-    manifests = [workload("Deployment/thing/thing-controller", pods=account), manifest("ServiceAccount/thing/thing")]
-    assert list(proposed(manifests).apps) == ["thing"]
-    assert list(proposed([*manifests, manifest("ClusterRoleBinding//thing", subjects=subjects)]).apps) == []
 
 
 def test_chart_that_brings_an_ingress_controller_stays_an_app():

@@ -47,7 +47,7 @@ spec:
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata: {name: argocd-redis, namespace: argocd}
+metadata: {name: argocd-redis, namespace: argocd, labels: {app.kubernetes.io/part-of: argocd}}
 spec:
   selector:
     matchLabels: {app: argocd-redis}

@@ -28,6 +28,7 @@ from portkey_migrate.apps.platform import carried, custom_dns, identity, later_s
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.platform.charts import passwords
 from portkey_migrate.apps.platform.copy import checks as platform_checks
+from portkey_migrate.apps.platform.copy import pod_webhooks
 from portkey_migrate.apps.platform.copy import steps as platform_steps
 from portkey_migrate.apps.secrets import checks as secrets_checks
 from portkey_migrate.apps.secrets import sealing_keys
@@ -116,7 +117,7 @@ MODULES = (
     fence, images, carrying, state, changes, copying, namespace, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
     after_start, secrets_checks, secrets_steps, health, later_settings, sealing_keys, token_reviews, temporary_values, usb_node,
-    charts_check, passwords, flux_folders, ownership, give_to_helm, platform_checks, platform_steps,
+    charts_check, passwords, flux_folders, ownership, give_to_helm, platform_checks, platform_steps, pod_webhooks,
     next_pods,
     api_extensions, scalers,
     start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,

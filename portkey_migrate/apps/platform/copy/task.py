@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from portkey_migrate.apps.copies.platform_records import Drift, Records, drift_of_copy, read_records
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import ReturnFields
+from portkey_migrate.apps.platform.copy.pod_webhooks import AwaitPodWebhooks
 from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents, ReturnFieldsOfDefinition
 from portkey_migrate.apps.platform.custom_dns import COREFILE, AddCustomDns, RestartCoreDns, edits_of, has_own_dns, lacking
 from portkey_migrate.apps.secrets.steps import KeepValues
@@ -23,6 +24,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
+from portkey_migrate.inspection.assignment.api_calls import WEBHOOK_CONFIGURATIONS
 from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, read_cluster
 from portkey_migrate.inspection.assignment.reading import require_all_kinds
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
@@ -160,9 +162,13 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
 
 
 def _waits(keys: Sequence[ObjectKey]) -> list[Item]:
-    """For each workload, and for the webhooks of one object of each API group."""
+    """For each workload, for the webhooks for Pods, and for the webhooks of one object of each API group."""
     examples = {group_and_kind(key.kind)[0]: key for key in keys if _is_custom(key) or key.kind == "Ingress"}
-    return [*(AwaitPods(*key) for key in keys if key.kind in OWNERS), *(AwaitWebhooks(*key) for key in examples.values())]
+    return [
+        *(AwaitPods(*key) for key in keys if key.kind in OWNERS),
+        *(AwaitPodWebhooks(*key) for key in keys if key.kind in WEBHOOK_CONFIGURATIONS),
+        *(AwaitWebhooks(*key) for key in examples.values()),
+    ]
 
 
 COPY_PLATFORM_TASK = Method(

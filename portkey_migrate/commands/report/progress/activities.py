@@ -109,7 +109,7 @@ _STEPS = (
     ("Copy Secrets and ConfigMaps", "Delete the copies", "seed-secret seed-config-map read-sealing-keys"),
     ("Copy the platform settings", "Delete the copies", "seed-object give-definition-to-helm custom-dns restart-coredns"),
     ("Copy the platform", "", "platform-namespace platform-object"),
-    ("Wait for the platform", "", "platform-pods platform-webhooks"),
+    ("Wait for the platform", "", "platform-pods platform-webhooks platform-pod-webhooks"),
     ("Copy Traefik's certificates", "", "traefik-certificates"),
     ("Copy the Applications", "", "argocd-copy"),
     ("Read the directory from Git", "", "argocd-root flux-root flux-fetch"),

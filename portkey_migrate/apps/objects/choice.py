@@ -10,8 +10,8 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import is_kubernetes_group
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.api_calls import EXTENSIONS
 from portkey_migrate.inspection.objects.object_rules import in_order, is_unknown, is_untouched_account, rule_of
 from portkey_migrate.inspection.platform.product import ingress_of
 
@@ -27,8 +27,6 @@ def objects_to_copy(names: Iterable[str], inventory: AppInventory, context: Cont
     with_own_steps = {f"Secret/{name}" for name in secrets}
     keys = (ObjectKey.parse(name) for name in names if name not in with_own_steps)
     copied = [key for key in keys if rule_of(key.kind).is_copied and not _is_made_by_kubernetes(key.ref("source"), context)]
-    for key in copied:
-        _refuse_webhook_for_others(key.ref("source"), context)
     endpoints = [key._replace(kind="Endpoints") for key in copied if key.kind == "Service" and _has_own_endpoints(key.ref("source"), context)]
     return in_order(map(str, [*copied, *endpoints]))
 
@@ -51,15 +49,25 @@ def changing_class(inventory: AppInventory) -> list[Ref]:
 
 
 def copy_objects(inventory: AppInventory) -> list[Item]:
-    """One step for each of `inventory.objects`, after those for the files of the time zone."""
+    """One step for each of `inventory.objects` except its `extensions`, after those for the files of the time zone."""
     changing, new_class = changing_class(inventory), ingress_of(inventory.platforms, "target").ingress_class
     steps: list[Item] = [MakeZoneFiles(*ObjectKey.parse(name)) for name in inventory.zone_mounts]
-    for kind, namespace, name in (text.split("/", 2) for text in inventory.objects):
+    for kind, namespace, name in (text.split("/", 2) for text in inventory.objects if text not in inventory.extensions):
         if kind == "Secret":
             steps.append(CopySecret(namespace, name))
         else:
             steps.append(CopyObject(kind, namespace, name, new_class if Ref("source", kind, namespace, name) in changing else ""))
     return steps
+
+
+def extensions_among(names: Iterable[str]) -> tuple[str, ...]:
+    """`AppInventory.extensions`."""
+    return tuple(name for name in names if kind_in(name) in EXTENSIONS)
+
+
+def copy_extensions(inventory: AppInventory) -> list[Item]:
+    """The steps for an app that runs on Talos. Without its server, a webhook refuses requests, and an APIService keeps namespaces from ending."""
+    return [CopyObject(*ObjectKey.parse(name)) for name in inventory.extensions]
 
 
 def _backup_repositories(inventory: AppInventory, context: Context) -> Iterator[str]:
@@ -75,19 +83,6 @@ def _is_made_by_kubernetes(ref: Ref, context: Context) -> bool:
         account = context.get(ref).object
         return account is None or is_untouched_account(account)
     return (ref.kind, ref.name) == ("ConfigMap", "kube-root-ca.crt")
-
-
-def _refuse_webhook_for_others(ref: Ref, context: Context) -> None:
-    """The server of a webhook is stopped on Talos while its app is prepared. Kubernetes refuses each request for which it gets no answer."""
-    if ref.kind not in ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"):
-        return
-    for webhook in value_at(context.get(ref).object, "webhooks") or []:
-        groups = [group for rule in webhook.get("rules") or [] for group in rule.get("apiGroups") or []]
-        needs_the_app = webhook.get("failurePolicy") != "Ignore" and value_at(webhook, "clientConfig.service")
-        needs_a_label = value_at(webhook, "objectSelector.matchLabels") or value_at(webhook, "namespaceSelector.matchLabels")
-        if needs_the_app and not needs_a_label and any(group == "*" or is_kubernetes_group(group) for group in groups):
-            fix = f"set its `failurePolicy` to Ignore on K3s, or add {ref.kind}/{ref.name} to the app's `leave-behind` and create it after the move"
-            raise Blocked(f"its webhook {webhook['name']} would refuse objects of other apps on Talos until the app runs there", why=fix)
 
 
 def _has_own_endpoints(ref: Ref, context: Context) -> bool:

@@ -12,50 +12,60 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.api_calls import CONVERTER, MUTATING, WEBHOOK_CONFIGURATIONS, is_for_new_pods
+from portkey_migrate.inspection.assignment.objects import Object, read_cluster
 
 _LOSS = "api-extensions"
-_CONFIGURATIONS = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
-_IGNORE = "until the app has moved, set the webhook's `failurePolicy` to Ignore on K3s, and in Git or the values of its chart"
-_DELETE = "delete the APIService on K3s before the move. Save it first, because a rollback does not create it again"
-_NO_CONVERSION = "on K3s, set `spec.conversion` of the CRD to `{strategy: None}`, and use its objects only in their stored version"
+_DEFINITION = "CustomResourceDefinition"
+_IGNORE = "until the app has moved, set the webhook's `failurePolicy` to Ignore, also in Git or the values of its chart"
+#: With `failurePolicy: Ignore`, Pods would start without what the webhook adds, such as a VPN.
+_AS_COMPONENT = (
+    "let both clusters run its server as a component: omit that workload from `select` in phases/apps.yaml, or remove the app from the plan"
+)
+_USERS_FIRST = "move the apps that use this API first"
 
 
 @check(
     real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
     reads=("source",),
-    sources="facts/kubernetes#webhooks-without-a-server, facts/kubernetes#discovery",
+    sources="facts/kubernetes#webhooks-without-a-server, facts/kubernetes#silent-services",
     settled_by=("time",),
 )
 def api_server_works_without_the_app(context: Context) -> CheckResult:
     """The app serves no webhook or aggregated API on which other requests depend. No plan can accept that K3s would refuse the app's own Pods."""
-    webhooks = [
+    served = [
         (f"{webhook['name']} of {kind} {configuration['metadata']['name']}", webhook)
-        for kind in _CONFIGURATIONS
+        for kind in WEBHOOK_CONFIGURATIONS
         for configuration in _list(context, kind)
         for webhook in configuration.get("webhooks") or ()
-        if webhook.get("failurePolicy") != "Ignore" and _is_served_by_the_app(context, value_at(webhook, "clientConfig.service"))
+        if _is_missed(kind, webhook) and _is_served_by_the_app(context, value_at(webhook, "clientConfig.service"))
     ]
+    webhooks = [(name, webhook) for name, webhook in served if webhook.get("failurePolicy") != "Ignore"]
     apis = [api["metadata"]["name"] for api in _list(context, "APIService") if _is_served_by_the_app(context, value_at(api, "spec.service"))]
-    values = {"value": len(webhooks) + len(apis), "threshold": 0, "cluster": "source"}
+    values = {"value": len(served) + len(apis), "threshold": 0, "cluster": "source"}
     if for_all_pods := [name for name, webhook in webhooks if _judges_every_pod(webhook)]:
-        return block(f"without the app, K3s would refuse every Pod, including those of a rollback: webhook {listed(for_all_pods)}", _IGNORE, **values)
+        what = f"without the app, K3s would refuse every Pod, including those of a rollback: webhook {listed(for_all_pods)}"
+        return block(what, _AS_COMPONENT, **values)
     if for_own_pods := [name for name, webhook in webhooks if _judges_own_pods(context, webhook)]:
-        return block(
-            f"once the app has stopped, K3s would refuse its Pods, so no rollback could start it: webhook {listed(for_own_pods)}", _IGNORE, **values
-        )
-    results = [*_refused_requests(context, webhooks), *_unconverted_kinds(context)]
+        what = f"once the app has stopped, K3s would refuse its Pods, so no rollback could start it: webhook {listed(for_own_pods)}"
+        return block(what, _AS_COMPONENT, **values)
+    results = [_loss_of(context, name, webhook) for name, webhook in served if _gets_requests(context, webhook)]
+    results += _unconverted_kinds(context)
     if apis:
-        what = f"without the app, K3s cannot answer for APIService {listed(apis)}, which stops the deletion of namespaces and can block other moves"
-        results.append(report(context, _LOSS, apis, what, _DELETE))
+        what = f"without the app, K3s cannot answer for APIService {listed(apis)}, and cannot finish the deletion of a namespace"
+        results.append(report(context, _LOSS, apis, what, _USERS_FIRST))
     worst = worst_of(results, ok("no webhook or API of the app was found that K3s needs"))
     return worst.changed(values={**worst.values, **values, "value": len(results)})
 
 
-def _refused_requests(context: Context, webhooks: Sequence[tuple[str, Object]]) -> Iterator[CheckResult]:
-    for name, webhook in webhooks:
-        if _gets_requests(context, webhook):
-            yield report(context, _LOSS, [webhook["name"]], f"without the app, K3s refuses each request for webhook {name}", _IGNORE)
+def _is_missed(kind: str, webhook: Object) -> bool:
+    return webhook.get("failurePolicy") != "Ignore" or (kind == MUTATING and is_for_new_pods(webhook))
+
+
+def _loss_of(context: Context, name: str, webhook: Object) -> CheckResult:
+    effect = "starts Pods without the changes of" if webhook.get("failurePolicy") == "Ignore" else "refuses each request for"
+    fix = _AS_COMPONENT if is_for_new_pods(webhook) else _IGNORE
+    return report(context, _LOSS, [webhook["name"]], f"without the app, K3s {effect} webhook {name}", fix)
 
 
 def _gets_requests(context: Context, webhook: Object) -> bool:
@@ -68,15 +78,13 @@ def _gets_requests(context: Context, webhook: Object) -> bool:
 
 
 def _unconverted_kinds(context: Context) -> Iterator[CheckResult]:
-    """The CRDs of a cluster have megabytes, so they are read only for an app that has permissions in the API, as an operator does."""
-    inventory = inventory_of(context)
-    if not any("RoleBinding/" in name for name in (*inventory.owned, *inventory.shared)):
-        return
-    for definition in _list(context, "CustomResourceDefinition"):
-        service = value_at(definition, "spec.conversion.webhook.clientConfig.service")
-        if len(value_at(definition, "spec.versions") or ()) > 1 and _is_served_by_the_app(context, service):
+    """The CRDs of a cluster have megabytes, so they are read whole only for an app that converts one."""
+    reduced = () if inventory_of(context).owns_whole_namespaces else read_cluster(context, "source").list(_DEFINITION)
+    converted = {definition["metadata"]["name"] for definition in reduced if _is_served_by_the_app(context, value_at(definition, CONVERTER))}
+    for definition in _list(context, _DEFINITION) if converted else ():
+        if definition["metadata"]["name"] in converted and len(value_at(definition, "spec.versions") or ()) > 1:
             name = definition["metadata"]["name"]
-            yield report(context, _LOSS, [name], f"without the app, K3s cannot convert the objects of CRD {name} to other versions", _NO_CONVERSION)
+            yield report(context, _LOSS, [name], f"without the app, K3s cannot convert the objects of CRD {name} to other versions", _AS_COMPONENT)
 
 
 def _list(context: Context, kind: str) -> Sequence[Object]:
@@ -103,10 +111,7 @@ def _judges_own_pods(context: Context, webhook: Object) -> bool:
 
 
 def _judges_new_pods(webhook: Object) -> bool:
-    wanted = {"operations": {"CREATE", "*"}, "apiGroups": {"", "*"}, "resources": {"pods", "*", "*/*"}}
-    rules = (rule for rule in webhook.get("rules") or () if rule.get("scope") != "Cluster")
-    has_rule = any(all(not values.isdisjoint(rule.get(field) or ()) for field, values in wanted.items()) for rule in rules)
-    return has_rule and not webhook.get("matchConditions")
+    return is_for_new_pods(webhook) and not webhook.get("matchConditions")
 
 
 def _is_served_by_the_app(context: Context, service: Object | None) -> bool:

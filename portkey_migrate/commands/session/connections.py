@@ -23,6 +23,7 @@ from portkey_migrate.data.cloudnative_pg.system import PostgresClusters
 from portkey_migrate.data.copy.copies import Copies
 from portkey_migrate.data.databases.servers import Databases
 from portkey_migrate.data.exports.repository import Exports
+from portkey_migrate.inspection.assignment.reading import is_api_of_an_app
 from portkey_migrate.journal.rows import Pin
 from portkey_migrate.machines.talos import steps as talos_steps
 from portkey_migrate.machines.talos.protections import NAMED_LOGIN
@@ -196,13 +197,16 @@ class Connections:
         restic, backup = self.settings.words("exports", "restic"), self.settings.credentials_backup
         return Exports(
             self._systems, self.ports.clock, self.ports.run, restic, repository_of(self), PrivateFolder(self.settings.credentials(self.plan.name)),
-            lambda: self.ports.ids.hex(32), lambda: export(self._kubes["source"], acme_stores.for_the_export(self._new_context())),
+            lambda: self.ports.ids.hex(32), lambda: self._export(acme_stores.for_the_export(self._new_context())),
             PrivateFolder(backup) if backup is not None else None,
         )  # fmt: skip
 
     def _object_file(self) -> System:
         credentials = PrivateFolder(self.settings.credentials(self.plan.name))
-        return object_file.ObjectFile(self.journal.state, credentials, lambda: export(self._kubes["source"]))
+        return object_file.ObjectFile(self.journal.state, credentials, self._export)
+
+    def _export(self, certificates: Mapping[str, Any] | None = None) -> str:
+        return export(self._kubes["source"], certificates, lambda unread: is_api_of_an_app(unread, self._new_context()))
 
     def _exported(self, side: str) -> Kube:
         """K3s as it was exported. Reads of its objects go on after its end."""

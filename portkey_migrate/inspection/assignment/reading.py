@@ -31,8 +31,19 @@ def require_all_kinds(context: Context) -> None:
     if forbidden := [kind for kind, why in unread.items() if why == "forbidden"]:
         raise Blocked(f"`migrate` may not list {listed(forbidden)} on K3s", why="apply the roles that `migrate roles` prints")
     for kind, why in unread.items():
+        if is_api_of_an_app(kind, context):
+            continue
         fix = "start the workload that serves it. Delete its API only if nothing uses it, because deleting a CRD also deletes its objects"
         raise Blocked(f"K3s does not list {kind}: {why}", fix=Fix(fix, KUBECTL.line(context, "source", "", "get", "apiservices,crds")))
+
+
+def is_api_of_an_app(unread: str, context: Context) -> bool:
+    """Whether an app of the plan serves the unread kinds `*.GROUP`. It is silent once it has stopped, and its objects move with its data."""
+    if not unread.startswith("*."):
+        return False
+    assignment = read_assignment(context)
+    services = [key for key in assignment.index.of_kind("APIService") if key.name.partition(".")[2] == unread.removeprefix("*.")]
+    return bool(services) and all(assignment.places[key].apps for key in services)
 
 
 def unassigned_objects(context: Context) -> list[str]:

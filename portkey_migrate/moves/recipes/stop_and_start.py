@@ -6,6 +6,7 @@ above it. Items that an app does not need, such as those for backups or an Ingre
 
 from portkey_migrate.apps.fence import close_fence, open_fence, prepare_closed_fence, prepare_fence, release_fence
 from portkey_migrate.apps.gitops import platforms
+from portkey_migrate.apps.objects.choice import copy_extensions
 from portkey_migrate.apps.objects.namespace import MakeNamespace, delete_namespace
 from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
@@ -152,6 +153,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *replication.promote(inventory, "target"),
             *replication.around_start(_start_target(inventory)),
             *traffic.after_start("target"),
+            *copy_extensions(inventory),
             *volumes.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
             *ask_name_server(inventory, before_addresses_move=True),
@@ -205,6 +207,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *replication.follow(inventory, "source"),
             *arrival.pull_on_source(inventory),
             *volumes.copy(inventory, "target", "again"),
+            *undo(copy_extensions(inventory)),
             *replication.around_stop(inventory, "target", traffic.stop("target", stop)),
             *(Check(check) for check in volumes.no_writer(inventory, "target")),
             *volumes.hand_over(inventory, "target"),

@@ -4,7 +4,7 @@ An export contains the values of Secrets. It exists only in memory and in an enc
 """
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any, NoReturn
 
@@ -23,14 +23,14 @@ _CERTIFICATES = "/certificates"
 _OK, _NOT_FOUND = 200, 404
 
 
-def export(kube: Kube, certificates: Mapping[str, Any] | None = None) -> str:
+def export(kube: Kube, certificates: Mapping[str, Any] | None = None, may_lack: Callable[[str], bool] = lambda _: False) -> str:
     """The version, the kinds and all objects of a cluster, as JSON: path → content. Raises `SendRefused` if a kind cannot be listed.
 
-    `certificates`: those that Traefik keeps in files.
+    `certificates`: those that Traefik keeps in files. `may_lack`: whether the export is complete without a key of `Listing.unread`.
     """
     listing = list_everything(kube, without=PASSING, keep=lambda _, item: item)
-    if listing.unread:
-        why = "; ".join(f"{name}: {reason}" for name, reason in sorted(listing.unread.items()))
+    if lacking := sorted(name for name in listing.unread if not may_lack(name)):
+        why = "; ".join(f"{name}: {listing.unread[name]}" for name in lacking)
         is_forbidden = "forbidden" in listing.unread.values()
         fix = "`migrate roles` prints the role that may list them" if is_forbidden else "Start the component that serves them, or remove its API"
         raise SendRefused(0, "Incomplete", f"K3s does not list all of its objects ({why}). {fix}")

@@ -47,24 +47,6 @@ def test_unknown_custom_resource_is_copied_only_if_the_plan_lists_its_kind(clust
     assert copied(clusters, f"{MONITOR} web", copy_kinds=(MONITOR,)) == [f"{MONITOR} web"]
 
 
-@pytest.mark.parametrize("kind", ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"])
-def test_webhook_that_would_refuse_the_pods_of_other_apps_is_not_copied(clusters, kind):
-    """Its server is stopped on Talos for as long as the app is prepared."""
-
-    def with_webhook(group, **more):
-        webhook = {"name": "time.example", "clientConfig": {"service": {"name": "speedtest"}}, "rules": [{"apiGroups": [group]}], **more}
-        clusters.source.put(make_object(kind, "hook", webhooks=[webhook]))
-        return copied(clusters, f"{kind} hook")
-
-    for group in ("", "apps", "*"):
-        with pytest.raises(Blocked, match="would refuse objects of other apps on Talos") as refused:
-            with_webhook(group, failurePolicy="Fail")
-        assert f"{kind}/hook" in refused.value.why
-    assert with_webhook("", failurePolicy="Ignore") == [f"{kind} hook"]
-    assert with_webhook("example.org", failurePolicy="Fail") == [f"{kind} hook"]
-    assert with_webhook("", failurePolicy="Fail", objectSelector={"matchLabels": {"inject": "yes"}}) == [f"{kind} hook"]
-
-
 def test_headless_service_stays_headless(clusters):
     clusters.source.objects["Service", "speedtest", "speedtest"]["spec"] = {"clusterIP": "None", "clusterIPs": ["None"]}
     assert CopyObject("Service", "speedtest", "speedtest").sent_only(clusters.context()) == {"spec.clusterIP": "None"}

@@ -12,7 +12,7 @@ PODS = {"operations": ["CREATE"], "apiGroups": [""], "resources": ["pods"]}
 
 
 def run(clusters, extension):
-    clusters.inventory = replace(clusters.inventory, owned=("Deployment/speedtest/speedtest", "ClusterRoleBinding//speedtest"))
+    clusters.inventory = replace(clusters.inventory, owned=("Deployment/speedtest/speedtest",))
     clusters.source.put(make_object("Namespace", "mail", "", metadata={"name": "mail", "labels": {"scan": "yes"}}))
     clusters.source.put(extension)
     return check_by_id("api-server-works-without-the-app").run(clusters.context())
@@ -29,7 +29,7 @@ def run(clusters, extension):
         ({"namespaceSelector": {"matchExpressions": [{"key": "off", "operator": "DoesNotExist"}]}}, "block"),
         ({"matchConditions": [{"name": "few", "expression": "false"}]}, "block"),
         ({"rules": [{**PODS, "operations": ["DELETE"]}, {**PODS, "resources": ["services"]}]}, "block"),
-        ({"failurePolicy": "Ignore"}, "ok"),
+        ({"failurePolicy": "Ignore", "rules": [{**PODS, "resources": ["services"]}]}, "ok"),
         ({"clientConfig": {"url": "https://hook.example"}}, "ok"),
         ({"clientConfig": {"service": {**SERVICE, "name": "neighbour"}}}, "ok"),
     ],
@@ -38,7 +38,16 @@ def test_webhook_is_named_if_requests_fail_without_the_app(clusters, kind, setti
     webhook = {"name": "time.example", "clientConfig": {"service": SERVICE}, "failurePolicy": "Fail", "rules": [PODS], **settings}
     result = run(clusters, make_object(kind, "hook", "", webhooks=[webhook]))
     assert result.verdict == verdict
-    assert (f"time.example of {kind} hook" in result.message, "failurePolicy" in result.fix) == (verdict != "ok",) * 2
+    assert (f"time.example of {kind} hook" in result.message) == (verdict != "ok")
+    is_for_pods = "rules" not in settings or "namespaceSelector" in settings
+    assert ("as a component" in result.fix, "Ignore" in result.fix) == ((is_for_pods, not is_for_pods) if verdict == "block" else (False, False))
+
+
+@pytest.mark.parametrize(("kind", "verdict"), [("MutatingWebhookConfiguration", "block"), ("ValidatingWebhookConfiguration", "ok")])
+def test_webhook_that_changes_pods_is_named_also_if_its_failure_is_ignored(clusters, kind, verdict):
+    webhook = {"name": "vpn.example", "clientConfig": {"service": SERVICE}, "failurePolicy": "Ignore", "rules": [PODS]}
+    result = run(clusters, make_object(kind, "hook", "", webhooks=[webhook]))
+    assert (result.verdict, "starts Pods without the changes" in result.message) == (verdict, verdict == "block")
 
 
 def test_aggregated_api_is_named_if_the_app_serves_it(clusters):
@@ -46,7 +55,7 @@ def test_aggregated_api_is_named_if_the_app_serves_it(clusters):
     result = run(clusters, make_object("APIService", "v1.speed.example", "", spec={"service": SERVICE}))
     assert result.verdict == "block"
     assert "APIService v1.speed.example" in result.message
-    assert "delete the APIService" in result.fix
+    assert result.fix.endswith(":api-extensions:v1.speed.example")
 
 
 @pytest.mark.parametrize(("service", "versions", "verdict"), [("speedtest", 2, "block"), ("speedtest", 1, "ok"), ("neighbour", 2, "ok")])

@@ -111,9 +111,30 @@ def test_broken_api_service_is_named_and_all_other_objects_are_read(sides, kubes
         assert (list(objects.unread), ObjectKey(PERSON, "default", "ann") in objects) == (["*.broken.example"], True)
         with pytest.raises(SendRefused, match=r"v1\.broken\.example"):
             export(kubes["source"])
+        assert CANARY in export(kubes["source"], may_lack=lambda unread: unread == "*.broken.example")
     finally:
         kubectl(sides["source"], "delete", "apiservice", "v1.broken.example")
         sides["source"].wait_until(lambda: not kubes["source"].catalog.all().silent, "apiserver")
+
+
+def test_only_a_crd_with_a_conversion_webhook_is_read_beyond_its_metadata(sides, kubes):
+    service = {"namespace": "a", "name": "b", "port": 443}
+    conversion = {"strategy": "Webhook", "webhook": {"conversionReviewVersions": ["v1"], "clientConfig": {"service": service}}}
+    spec = {**people("v1")["spec"], "names": {"kind": "Oven", "plural": "ovens"}, "conversion": conversion}
+    create(sides["source"], "apiextensions.k8s.io/v1", "CustomResourceDefinition", "ovens.home.example", spec=spec)
+    try:
+        exported = ExportedKube("source", kubes["source"].context, RealTransport(), RealClock()).use(export(kubes["source"]))
+        for kube in (kubes["source"], exported):
+            specs = {key.name: found.get("spec") for key, found in read_objects(kube).items() if key.kind == "CustomResourceDefinition"}
+            assert specs["ovens.home.example"] == {"conversion": {"webhook": {"clientConfig": {"service": service}}}}
+            assert specs["people.home.example"] is None
+    finally:
+        kubectl(sides["source"], "delete", "crd", "ovens.home.example")
+
+
+def test_service_without_endpoints_is_silent(sides, kubes):
+    create(sides["source"], "v1", "Service", "hook", spec={"ports": [{"port": 443}]})
+    assert kubes["source"].silence_of_service("default", "hook", 443)
 
 
 def test_export_has_the_objects_that_the_server_has(kubes):

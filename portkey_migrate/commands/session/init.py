@@ -184,6 +184,9 @@ def with_machines(
     home: Home, connections: Connections, command: Sequence[str], progress: Callable[[str], None], were_read: Collection[str] = ()
 ) -> Home:
     """The home with what its machines say, if a plan can convert them. `command`: this one, for a remedy. `were_read`: by an earlier run."""
+    if home.all_at_once and home.target is not None:
+        why = "an all-at-once migration converts the K3s nodes to a new Talos cluster. To an existing one, the apps move one by one"
+        raise Usage("the Talos cluster already exists", why=why, hint=shell_line([*command, "--strategy=rolling"]))
     retirement.check_named_machines(home, command)
     home = with_facts(home, connections, progress)
     refuse_to_forget(home, were_read, command)

@@ -16,7 +16,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec, stopped_fields
 from portkey_migrate.core.hints import Fix, Fixes
-from portkey_migrate.core.model import CLUSTERS, Member, Ref, Side, Volume, matches, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, Ref, Side, Volume, matches, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -265,7 +265,7 @@ def folders_have_no_other_writers(context: Context) -> CheckResult:
     if not inventory.shares:
         return skip("the app does not write to any NFS directory", cluster="both")
     users = list(_other_users(context))
-    contested = sorted({share for _, share, writes in users if writes and share not in inventory.concurrent_shares})
+    contested = sorted({share for _, share, writes in users if writes and not _may_have_other_writers(share, inventory)})
     writers = sorted({name for name, share, writes in users if writes and share in contested})
     permitted, readers = (sorted({name for name, _, writes in users if writes is wanted}) for wanted in (True, False))
     values = {"value": len(writers), "threshold": 0, "cluster": "both"}
@@ -281,6 +281,12 @@ def folders_have_no_other_writers(context: Context) -> CheckResult:
         why = "no snapshot is taken of the app's shares, so only your own backups have earlier versions of the files"
         return warn(why, "set `snapshot` for the app in phases/apps.yaml", access=result, **values)
     return ok(result, **values)
+
+
+def _may_have_other_writers(share: str, inventory: AppInventory) -> bool:
+    """If everything moves at once, the writers stay on one cluster. But an exported share would lack what they write after its export."""
+    is_exported = any(volume.share and overlap(share, volume.share) for volume in inventory.copied)
+    return share in inventory.concurrent_shares or not (inventory.moves_alone or is_exported)
 
 
 def _other_users(context: Context) -> Iterator[tuple[str, str, bool]]:

@@ -51,6 +51,14 @@ def test_running_pods_are_writers_and_ended_ones_are_not(clusters: Clusters, sid
     assert access.startswith(f"{named} can also write to {FOLDER}" if writers else f"only the app writes to {FOLDER}")
 
 
+@pytest.mark.parametrize(("way", "passes"), [("remount", True), ("export", False)])
+def test_all_at_once_migration_refuses_other_writers_only_for_a_share_that_it_exports(clusters: Clusters, way: str, *, passes: bool) -> None:
+    volume = replace(clusters.inventory.volumes[0], way=way, share=FOLDER)
+    clusters.inventory = replace(clusters.inventory, shares=(FOLDER,), volumes=(volume,), strategy="all-at-once")
+    clusters.source.put(workload("Deployment", "web", replicas=1))
+    assert check_by_id("folders-have-no-other-writers").run(clusters.context()).passes == passes
+
+
 def test_backup_of_the_app_is_no_other_writer(clusters: Clusters) -> None:
     clusters.inventory = replace(clusters.inventory, shares=(FOLDER,), backups=("jobs/files",))
     clusters.source.put(writing_pod("volsync-src-files-x", ("Job", "volsync-src-files")))

@@ -4,7 +4,9 @@ from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.planning.files import relocations
 from portkey_migrate.traffic.answers import named_networks
 from tests.homes.remedies import add_patch, blocks, copies, fix_of
+from tests.support.loaded_home import fresh_talos
 from tests.support.longhorn_homes import with_disks
+from tests.support.manifests import website
 
 
 def test_external_ip_of_the_machine_stays(load):
@@ -112,3 +114,20 @@ def test_volume_that_the_scheduler_places_has_to_fit_on_each_node(load):
     home = with_static_volumes(load, small="porch")
     add_patch(home, "cluster: {allowSchedulingOnControlPlanes: false}")
     assert "- node/porch:disk-space" in fix_of(home, "talos-disks-have-room")
+
+
+def test_apps_that_write_to_one_share_need_no_permission(load):
+    share = {"name": "media", "nfs": {"server": "192.0.2.200", "path": "/media"}}
+    pods = {"containers": [{"name": "main", "image": "example.org/app:1", "volumeMounts": [{"name": "media", "mountPath": "/media"}]}]}
+    home = load("one-machine", *(found for app in ("fetcher", "player") for found in website(app, app, pods={**pods, "volumes": [share]})))
+    home.init(all_at_once=True)
+    assert {home.plan.apps[app].method for app in ("fetcher", "player")} == {"shared"}
+    assert "concurrent-shares" not in home.read("phases/apps.yaml")
+    assert "folders-have-no-other-writers" not in blocks(home)
+
+
+def test_all_at_once_migration_to_an_existing_talos_is_refused(load):
+    home = load("one-machine", talos=fresh_talos())
+    printed = home.migrate("init", "--strategy", "all-at-once", "--target-context", "talos")
+    assert (printed.code, "the Talos cluster already exists" in printed.text) == (2, True)
+    assert home.migrate(*printed.text.partition("next migrate ")[2].split()).code == 0

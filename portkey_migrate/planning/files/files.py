@@ -80,7 +80,8 @@ def migration(home: Home) -> str:
     lines += connection_wait_lines(home)
     lines += ["accept-losses: # what you accept may stop working after a move; `migrate preflight` prints the lines to add", ""]
     if kinds := proposed_kinds(key for app in home.assignment.apps.values() for key in (*app.owned, *app.shared)):
-        lines += ["copy-kinds: # custom resources that move with their apps; remove a kind whose copy would act outside the cluster"]
+        harm = "repeat a task, such as a restore" if home.all_at_once else "act outside the cluster"
+        lines += [f"copy-kinds: # custom resources that move with their apps; remove a kind whose copy would {harm}"]
         lines += [*(f"  - {value(kind)}" for kind in kinds), ""]
     if any(proposal.databases for proposal in home.proposals.values()):
         lines += [entry("database-dumps", f"~/{home.name}-database-dumps", "on your computer")]
@@ -248,7 +249,8 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
     lines = ["  " + entry(app.name, None, "; ".join(note for note in notes if note)), f"    {method_line(home, app)}"]
     if app.select:
         lines.append("    " + entry("select", [_selector(selector) for selector in app.select]))
-    lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items() if key != "volumes"]
+    left_out_here = ("volumes", "concurrent-shares") if home.all_at_once else ("volumes",)
+    lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items() if key not in left_out_here]
     lines += [f"    {line}" for line in volume_lines(home, app)]
     lines += [f"    {line}" for line in relocations.data_lines(home, app.name)]
     lines += [f"    {line}" for line in memory_lines(home.assignment, app.name)]

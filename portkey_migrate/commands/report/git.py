@@ -34,6 +34,7 @@ class GitPage(NamedTuple):
     advice: Sequence[str] = ()
     has_root: bool = True
     never_copied: Sequence[str] = ()  # the removed files that the checkout does not have
+    upgrades: Sequence[str] = ()  # the scripts for Helm releases, as the operator finds them here
 
     def local(self, path: str) -> str:
         """A path in the repository as the operator finds it here."""
@@ -53,9 +54,13 @@ class GitPage(NamedTuple):
             Line(f"{self.local(self.folder)} has {count(len(self.files), 'file')}: {changes or 'all are up to date'}", prefix="✔ "),
             *(Line(note, prefix="! ") for note in (*notes, *self.advice, *self.edits)),
             *(self._rebuild(wide=wide) if self.readme else ()),
+            *((Line(), *map(Line, self.about_upgrades())) if self.upgrades else ()),
             Line(),
             *self._commit(),
         ]
+
+    def about_upgrades(self) -> list[str]:
+        return [f"Use these scripts in place of `helm upgrade`: {', '.join(self.upgrades)}"] if self.upgrades else []
 
     def _rebuild(self, *, wide: bool) -> list[Block]:
         needs = {_NEEDS[field]: names for field, names in self.needs._asdict().items() if names}

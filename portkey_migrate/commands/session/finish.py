@@ -155,7 +155,7 @@ class Finisher:
         except MigrateError as error:
             return [f"Warning: {error.what}. Before you delete {self.state}, run: migrate git"]
         advice = f"To be able to rebuild Talos, commit {page.local(page.folder)}, and read its README.md today."
-        return [*(f"Warning: {note}." for note in page.edits), advice]
+        return [*(f"Warning: {note}." for note in page.edits), *page.about_upgrades(), advice]
 
     def _write_talos_files(self) -> list[str]:
         """Returns the lines for the operator. The migration is finished also if the files cannot be written."""

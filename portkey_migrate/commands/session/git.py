@@ -1,5 +1,6 @@
 """`migrate git`: writes Talos' folder beside the plan, from where the operator copies it into the repository."""
 
+import os
 from pathlib import Path
 
 from portkey_migrate.apps.gitops.engine import folder_request
@@ -9,6 +10,7 @@ from portkey_migrate.commands.report.git import GitPage
 from portkey_migrate.commands.session.generated_files import write_unless_edited
 from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.moves.rebuild.page import README, Rebuild, read_rebuild
+from portkey_migrate.moves.rebuild.upgrades import SCRIPT, VALUES, Upgrade
 from portkey_migrate.moves.subjects.subjects import Subjects
 
 
@@ -60,6 +62,7 @@ def write_rebuild(rebuild: Rebuild, home: Path, page: GitPage | None = None) -> 
     top, path = (home / FOR_GIT, f"{rebuild.folder}/rebuild") if rebuild.folder else (home, "talos/rebuild")
     try:
         written = write_unless_edited(top / path, rebuild.files)
+        notes = [note for upgrade in rebuild.upgrades for note in _write_upgrade(upgrade, home)]
     except OSError as error:
         raise _not_written(error, top) from None
     page = page or GitPage(str(top), path, (), (), (), {})
@@ -69,8 +72,20 @@ def write_rebuild(rebuild: Rebuild, home: Path, page: GitPage | None = None) -> 
         removed=[*page.removed, *(f"{path}/{name}" for name in written.removed)],
         readme=f"{path}/{README}",
         needs=rebuild.needs,
-        edits=written.notes(path),
+        edits=[*written.notes(path), *notes],
+        upgrades=[os.path.relpath(script) for upgrade in rebuild.upgrades if (script := home / upgrade.path / SCRIPT).exists()],
     )
+
+
+def _write_upgrade(upgrade: Upgrade, home: Path) -> list[str]:
+    """Returns a sentence for each edited file that is outdated. Only the owner may enter a directory with values."""
+    folder = home / upgrade.path
+    if upgrade.may_lack_values and (folder / VALUES).exists():
+        return []
+    if VALUES in upgrade.files:
+        folder.mkdir(parents=True, exist_ok=True)
+        folder.chmod(0o700)
+    return write_unless_edited(folder, upgrade.files).notes(upgrade.path)
 
 
 def compared_with_checkout(page: GitPage, checkout: str) -> GitPage:

@@ -83,6 +83,8 @@ _RULES: Mapping[str, Rule] = {
     **dict.fromkeys(("Job", "Pod", "ReplicationDestination", "VolumeSnapshot"), Rule(is_copied=False)),
     # Deleting it in a rollback would delete the objects of others.
     **dict.fromkeys(("CustomResourceDefinition", "Application", "ApplicationSet", "AppProject"), Rule(is_copied=False)),
+    # Talos has no controller for them. Their Helm release is copied.
+    **dict.fromkeys(("HelmChart.helm.cattle.io", "HelmChartConfig"), Rule(is_copied=False)),
     **dict.fromkeys(_CHART_SOURCES, Rule(target_may_differ=True)),
     "Service": Rule(clean=_clean_service),
     "ServiceAccount": Rule(clean=_clean_account),

@@ -30,6 +30,7 @@ from portkey_migrate.inspection.platform.planned_copy import has_copy_task
 from portkey_migrate.moves.rebuild import components
 from portkey_migrate.moves.rebuild.contents import Contents
 from portkey_migrate.moves.rebuild.platform import Platform, for_the_shell, text_of, values_file
+from portkey_migrate.moves.rebuild.upgrades import Upgrade, read_upgrades
 
 README = "README.md"
 _TEMPLATE = Path(__file__).with_name("readme.md.jinja")
@@ -50,6 +51,7 @@ class Rebuild(NamedTuple):
     folder: str  # the one in the repository that Talos' root deploys; "": it has no root
     files: Mapping[str, str]
     needs: Needs
+    upgrades: Sequence[Upgrade] = ()  # they go below talos/, also if Talos has a root
 
 
 def read_rebuild(context: Context, folder: TalosFolder | None = None) -> Rebuild:
@@ -61,7 +63,9 @@ def read_rebuild(context: Context, folder: TalosFolder | None = None) -> Rebuild
         cluster = ClusterObjects((*cluster.values(), *filter(None, found)), cluster.kinds, unread)
     complete = objects_on_talos(context, (kind for kind in engine_of(context).folder_kinds if kind not in cluster.unread))
     cluster = ClusterObjects({**cluster, **complete}.values(), cluster.kinds, cluster.unread)
-    return rebuild_of(cluster, engine_of(context), folder, context.plan, tasks, installed_releases(tasks, context))
+    rebuild = rebuild_of(cluster, engine_of(context), folder, context.plan, tasks, installed_releases(tasks, context))
+    of_git = {*engine_of(context).releases_of_the_owner(cluster), *(folder.deploys if folder else ())}
+    return rebuild._replace(upgrades=read_upgrades(context, of_git))
 
 
 def _charts_of_k3s(context: Context) -> Iterator[Task]:

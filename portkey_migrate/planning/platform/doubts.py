@@ -13,7 +13,10 @@ from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.platform import charts, cilium, copied, platform_services
 from portkey_migrate.planning.platform.running_versions import downgrades
-from portkey_migrate.systems.helm import address_requests, release_in
+from portkey_migrate.systems.helm import release_in
+
+_WITH_SCRIPT = "with the script that `migrate git` writes"
+_BY_HAND = "Before you deploy it to Talos, delete that request from its manifest"
 
 
 def of_platform(home: Home) -> Iterator[str]:
@@ -70,23 +73,22 @@ def _addresses_in_workloads(home: Home) -> Iterator[str]:
 
 
 def _address_requests(home: Home) -> Iterator[str]:
-    """Talos' directory in Git keeps such a request away from what Argo CD or Flux deploys. Nothing does that for a deployment by hand."""
+    """Talos' directory in Git keeps such a request away from what Argo CD or Flux deploys. For Helm, a script does that."""
     deployers = home.assignment.deployers
     for key in sorted(filter(copied.fates(home).address_requests, copied.missing(home))):
         if deployers.source_of(key):
             continue
         release = deployers.release_of(key)
-        values = address_requests(_values_of(key, home))
-        action = f"delete {listed(values)} from the values of {release.name}" if release and values else "delete that request from its manifest"
+        action = f"On Talos, upgrade {release.name} {_WITH_SCRIPT}" if release else _BY_HAND
         name = f"{short_kind(key)} {key.namespace}/{key.name}"
-        yield f"{name} requests an IP address that K3s uses, but its copy does not. Before you deploy it to Talos, {action}."
+        yield f"{name} requests an IP address that K3s uses, but its copy does not. {action}."
 
 
 def _applications_in_values(home: Home) -> Iterator[str]:
     applications = home.assignment.index.of_kind("Application", "ApplicationSet")
     releases = set(filter(None, map(home.assignment.deployers.release_of, applications)))
     if names := sorted(release.name for release in releases if _is_copied(release, home)):
-        yield f"The values of {listed(names)} have Applications that deploy all of K3s. Delete these values before a `helm upgrade` on Talos."
+        yield f"The values of {listed(names)} have Applications that deploy all of K3s. On Talos, upgrade only {_WITH_SCRIPT}."
 
 
 def _is_copied(release: ObjectKey, home: Home) -> bool:

@@ -29,6 +29,7 @@ class ChartValues(NamedTuple):
     values: Mapping[str, Any]
     chart: str = ""
     version: str = ""
+    manifest: str = ""  # what the chart has rendered, without its hooks
 
 
 def read_values(kube: Reader, origin: ObjectKey) -> ChartValues:
@@ -45,6 +46,13 @@ def read_values(kube: Reader, origin: ObjectKey) -> ChartValues:
         return {RELEASE: _of_release, "Application": _of_application, "HelmChartConfig": _of_config}[origin.kind](found)
     except UNREADABLE:
         raise Blocked(f"the values of {origin} on K3s cannot be read") from None
+
+
+def rendered_objects(release: ChartValues) -> list[Mapping[str, Any]]:
+    """The objects of a release, also those inside a List. Raises one of `UNREADABLE`."""
+    documents = [document for document in helm_yaml.documents(release.manifest.encode()) if document]
+    objects = (item for document in documents for item in (document.get("items") or [document]))
+    return [found for found in objects if found.get("kind") and value_at(found, "metadata.name")]
 
 
 def values_in_file(checkout: str, path: str) -> Mapping[str, Any] | None:
@@ -98,7 +106,8 @@ def _parsed(text: str | None) -> dict[str, Any]:
 
 def _of_release(secret: Mapping[str, Any]) -> ChartValues:
     release = json.loads(gzip.decompress(base64.b64decode(base64.b64decode(secret["data"]["release"]))))
-    return ChartValues(release.get("config") or {}, release["chart"]["metadata"]["name"], release["chart"]["metadata"]["version"])
+    chart = release["chart"]["metadata"]
+    return ChartValues(release.get("config") or {}, chart["name"], chart["version"], release.get("manifest") or "")
 
 
 def _of_config(config: Mapping[str, Any]) -> ChartValues:

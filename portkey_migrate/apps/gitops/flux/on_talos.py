@@ -1,7 +1,6 @@
 """What a Kustomization of K3s becomes on Talos: it keeps the owner's path, and patches take out what Talos must not get from there."""
 
 import json
-import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -10,16 +9,17 @@ from typing import Any
 
 from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, applied_by, is_source, needs_of
-from portkey_migrate.apps.gitops.folder import json_pointer
+from portkey_migrate.apps.gitops.patches import DELETION, REMOVED, name_pattern, removals
 from portkey_migrate.apps.gitops.staying import obstacle_for_git
 from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import WORKLOADS
-from portkey_migrate.core.model import Task, unflatten, value_at
+from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.inspection.assignment.assignment import Assignment
+from portkey_migrate.inspection.assignment.deployers import K3S_CHART
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.objects.object_rules import is_unknown
@@ -29,18 +29,15 @@ from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 
 #: Ends the name of a Kustomization that deploys other Kustomizations on K3s. Talos can have a root with the same name.
 PARENT_SUFFIX = "-talos"
-#: Kustomize applies it to each object of the patch's target, whatever kind and name it has itself (facts/flux#patches).
-DELETION = "{$patch: delete, apiVersion: v1, kind: Any, metadata: {name: any}}"
 _WITHOUT_DEPENDENCIES = {"target": {"kind": RELEASE}, "patch": '[{"op": "add", "path": "/spec/dependsOn", "value": []}]'}
-_REMOVED = "removed-by-migrate"
-#: Talos' folder lists each Kustomization itself. A ReplicationDestination would restore an old backup.
-_NEVER = (KUSTOMIZATION, "ReplicationDestination")
+#: Talos' folder lists each Kustomization itself. A ReplicationDestination would restore an old backup. Only K3s has the other two kinds.
+_NEVER = (KUSTOMIZATION, "ReplicationDestination", K3S_CHART, "HelmChartConfig")
 #: Kustomize gives them no prefix and no suffix.
 _NEVER_RENAMED = ("Namespace", "CustomResourceDefinition", "APIService")
 
 
 def is_our_patch(patch: Object) -> bool:
-    return patch == _WITHOUT_DEPENDENCIES or "kind: Any," in patch["patch"] or _REMOVED in patch["patch"]
+    return patch == _WITHOUT_DEPENDENCIES or "kind: Any," in patch["patch"] or REMOVED in patch["patch"]
 
 
 class _Names:
@@ -80,20 +77,10 @@ def _target(key: ObjectKey, among: Collection[ObjectKey], names: _Names) -> dict
 
 
 def _removals(keys: Sequence[ObjectKey], fates: Fates, names: _Names) -> Iterator[Object]:
-    """The patches for each of these objects whose copy lacks a request for an address.
-
-    Kustomize turns a null annotation of a merge patch into the text "null". A JSON patch fails if it removes what Git no longer has, so it
-    adds the annotation first.
-    """
+    """The patches for each of these objects whose copy lacks a request for an address."""
     for key in keys:
-        paths = fates.address_requests(key)
-        annotations = [path for path in paths if path.startswith("metadata.annotations.")]
-        if fields := [path for path in paths if path not in annotations]:
-            patch = unflatten({"apiVersion": "v1", "kind": "Any", "metadata.name": "any", **dict.fromkeys(fields)})
-            yield {"target": _target(key, keys, names), "patch": yaml_writer.value(patch)}
-        if annotations:
-            pairs = (({"op": "add", "path": path, "value": _REMOVED}, {"op": "remove", "path": path}) for path in map(json_pointer, annotations))
-            yield {"target": _target(key, keys, names), "patch": json.dumps([*chain.from_iterable(pairs)])}
+        if paths := fates.address_requests(key):
+            yield from removals(_target(key, keys, names), paths)
 
 
 class Kustomizations:
@@ -304,7 +291,7 @@ class OnTalos:
         names: dict[tuple[str, str], dict[str, None]] = {}
         for key in sorted(self.left_out):
             place = (key.kind, key.namespace if (key.kind, key.name) in kept_names else "")
-            names.setdefault(place, {}).update(dict.fromkeys(re.escape(name).replace("\\-", "-") for name in self._names.of(key)))
+            names.setdefault(place, {}).update(dict.fromkeys(map(name_pattern, self._names.of(key))))
         for (kind, namespace), patterns in names.items():
             group, short_kind = group_and_kind(kind)
             is_named = kind in kept_kinds or (self.runs_apps and (kind == RELEASE or is_kubernetes_group(group)))

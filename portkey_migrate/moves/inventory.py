@@ -13,6 +13,7 @@ from portkey_migrate.apps.local_time.copies import with_time_zone
 from portkey_migrate.apps.objects.arrival import with_arrival
 from portkey_migrate.apps.objects.choice import extensions_among
 from portkey_migrate.apps.objects.health import healthy_objects
+from portkey_migrate.apps.operators.discovery import state_of_app
 from portkey_migrate.apps.platform.k3s_charts import helm_commands
 from portkey_migrate.apps.secrets.discovery import generated_secrets, required_secrets
 from portkey_migrate.apps.workloads.members import Workload, claims_of, members_of, read_workloads, with_operators
@@ -21,7 +22,9 @@ from portkey_migrate.core.cluster.workloads import is_off
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import App, AppInventory, Database, Plan
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import SharedDeployer
+from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.data.discovery import read_data
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
@@ -53,7 +56,8 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     route_namespaces = _other_namespaces(assigned, assignment)
     generated = [key for key in generated_secrets(assigned, assignment) if key.namespace in (*assigned.namespaces, *route_namespaces)]
     required = [key for workload in workloads for key in required_secrets(workload, assignment)]
-    secrets = {(key.namespace, key.name) for key in (*required, *generated)}
+    operator_state = OperatorState() if app.installed else state_of_app(assigned, assignment)
+    secrets = {(key.namespace, key.name) for key in (*required, *generated, *map(ObjectKey.parse, operator_state.settings))}
     inventory = AppInventory(
         applications=_applications(app, assignment),
         members=members_of(workloads),
@@ -72,6 +76,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         route_namespaces=route_namespaces,
         generated=tuple(f"{key.namespace}/{key.name}" for key in generated),
         helm_charts=tuple(helm_commands(assigned.deployed_by, assignment.objects)),
+        operator_state=operator_state,
         traffic=BY_RELAYS,
         relays=read_relays(workloads, assignment) if app.moves_alone else (),
         **read_data(app, assignment, workloads, context, data),

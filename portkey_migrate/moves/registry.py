@@ -23,7 +23,8 @@ from portkey_migrate.apps.gitops.pins import restart as pins_restart
 from portkey_migrate.apps.gitops.pins import tags as pins_tags
 from portkey_migrate.apps.local_time import check as local_time_check
 from portkey_migrate.apps.local_time import copies as local_time_copies
-from portkey_migrate.apps.objects import carrying, changes, health, namespace, ownership, state, temporary
+from portkey_migrate.apps.objects import carrying, changes, health, namespace, operator_state, ownership, state, temporary
+from portkey_migrate.apps.operators import steps as operators_steps
 from portkey_migrate.apps.platform import carried, custom_dns, identity, later_settings, seed, temporary_values
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.platform.charts import passwords
@@ -119,6 +120,7 @@ MODULES = (
     after_start, secrets_checks, secrets_steps, health, later_settings, sealing_keys, token_reviews, temporary_values, usb_node,
     charts_check, passwords, flux_folders, ownership, give_to_helm, platform_checks, platform_steps, pod_webhooks,
     next_pods,
+    operator_state, operators_steps,
     api_extensions, scalers,
     start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
     digest_fence, pins_restart, pins_tags, finished_jobs,

@@ -10,13 +10,14 @@ from typing import Any
 from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.copies.rollouts import with_one_writer
 from portkey_migrate.apps.objects.arrival import version_of
+from portkey_migrate.apps.objects.operator_state import lost_state
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, containers_of, pod_spec, workload_kind
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
@@ -123,4 +124,4 @@ def objects_are_as_prepared(context: Context) -> CheckResult:
     if changes:
         again = Fix("change it back, or prepare it again", back_to_planned(context.subject))
         return block(f"on K3s, since the app was prepared: {listed(changes)}", again, **values)
-    return ok(f"{len(inventory.versions)} objects are as they were prepared", **values)
+    return worst_of([*lost_state(context)], ok(f"{len(inventory.versions)} objects are as they were prepared", **values))

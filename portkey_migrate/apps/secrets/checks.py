@@ -97,7 +97,8 @@ def secrets_are_equal(context: Context) -> CheckResult:
     read = {*inventory.secrets, *inventory.tls_secrets} if inventory.moves_alone else {*inventory.generated}
     unread = [name.partition("/")[2] for name in inventory.objects if name.startswith("Secret/") and _OF_HELM not in name]
     is_copied = context.migration.reached(context.subject, "prepared")
-    names = sorted({*read, *unread} if inventory.moves_alone else read)
+    of_operators = {name.partition("/")[2] for name in inventory.operator_state.settings if is_copied}  # `lost_state` compares these
+    names = sorted(({*read, *unread} if inventory.moves_alone else read) - of_operators)
     results = [*_regenerated(context)]
     different = []
     fixes: list[Fix] = []

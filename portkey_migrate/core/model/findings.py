@@ -93,6 +93,7 @@ FINDINGS: dict[str, Row] = {
     "address-as-host": Loss("a route whose host is the IP address of a node that leaves K3s", "IP address"),
     "networks": Loss("a setting that names a CIDR or an IP address of K3s that is different on Talos", "CIDR or IP address"),
     "unhealthy": Risk("an object that is ready on K3s and not on Talos", "object"),
+    "operator-state": Loss("a generated Secret or an ID in `status` that its operator replaces on Talos", "object"),
     "regenerated": Risk("a generated value that each change of its ExternalSecret replaces", "ExternalSecret"),
     "settings": Risk("a key, a certificate or a setting of the platform that Talos lacks, or has with other values", "object"),
     "mirrors": Loss("the updates of a mirrored Secret whose original Talos lacks", "original"),

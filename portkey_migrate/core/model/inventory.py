@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from portkey_migrate.core.model.changes import Fields, Ref
 from portkey_migrate.core.model.hardware import DataDisk, Hardware
+from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.relays import BY_RELAYS, BY_ROUTES, Relay
 from portkey_migrate.core.model.relocation import Relocation
 from portkey_migrate.core.model.tasks import ROLLING, CopiedObjects
@@ -250,6 +251,7 @@ class AppInventory:
     healthy: tuple[tuple[str, str], ...] = ()  # "KIND/namespace/name" of a custom resource, and a condition that holds on K3s
     helm_charts: tuple[tuple[str, ...], ...] = ()  # for each HelmChart of K3s that deploys it: the same as a command of Helm
     extensions: tuple[str, ...] = ()  # those of `objects` through which the API server calls the app. They are created when it runs
+    operator_state: OperatorState = field(default_factory=OperatorState)
 
     def address_of(self, host: Host, side: str) -> str:
         """The address at which a cluster served a host when the move began; "" if it is unknown."""

@@ -2,9 +2,10 @@
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from portkey_migrate.core.model.changes import Side
+from portkey_migrate.core.model.operator_state import OperatorState
 
 #: What a command can contain, for example `{target}`: the contexts of both clusters, the operator's Git checkout, and the folder with phases/.
 PLACEHOLDERS = ("source", "target", "repo", "plan")
@@ -92,3 +93,4 @@ class CopiedObjects:
     objects: tuple[str, ...]  # KIND/NAMESPACE/NAME; of `migrate finish` with SYSTEM/ before it
     side: Side = "target"  # only a trial can have its objects on K3s
     later: tuple[str, ...] = ()  # further ones, which need the running workloads among `objects`
+    operator_state: OperatorState = field(default_factory=OperatorState)

@@ -10,7 +10,9 @@ from portkey_migrate.apps.fence import Fence, close_fence, objects_of_fence, ope
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.choice import copy_extensions
 from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
+from portkey_migrate.apps.operators.steps import carry_again, with_state
 from portkey_migrate.apps.platform.installation import downloads
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.workloads.scalers import resume_scalers
@@ -140,7 +142,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *(volumes.create_missing_claims(inventory) if inventory.installed else []),
             *admit_exports("target", inventory),  # another app can have brought the policies of the namespace
             *volumes.restore(inventory),
-            *([] if inventory.installed else target.gitops.create_app(inventory)),
+            *([] if inventory.installed else with_state(target.gitops.create_app(inventory), inventory.operator_state)),
             *keep_values(inventory),
             *volumes.mount_claims(inventory),
             *fence_host_paths(inventory),
@@ -148,6 +150,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *scale("target", inventory, up=False),
             *select_usb_node(app, inventory),
             *addresses.without_source(inventory),
+            *carry_again(inventory.operator_state),
             *([Check("secrets-are-equal")] if inventory.generated else []),
             *open_fence("target", inventory),
             *(Fence("target", namespace, on=False) for namespace in fenced_for_calls(inventory)),
@@ -160,6 +163,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "protected": [
             *(target.gitops.create_backup(inventory) if inventory.backups else []),
             *resume_scalers(inventory),
+            *compare_state(inventory.operator_state),
             *ownership.return_on_talos(inventory),
             *([Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),

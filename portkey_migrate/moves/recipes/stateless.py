@@ -6,6 +6,7 @@ Its CronJobs are handed over last, in both directions, and are never active on b
 from portkey_migrate.apps.fence import open_fence, release_fence
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.choice import copy_extensions
+from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.items import Check, Confirm, Item, Recipe, undo
@@ -61,6 +62,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *scale("target", cron_jobs, up=True),
             *callers.after_move(inventory),
             *resume_scalers(inventory),
+            *compare_state(inventory.operator_state),
             *ownership.return_on_talos(inventory),
             *arrival.say_where_names_lead(inventory),
         ],

@@ -8,6 +8,8 @@ from portkey_migrate.apps.fence import close_fence, open_fence, prepare_closed_f
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.choice import copy_extensions
 from portkey_migrate.apps.objects.namespace import MakeNamespace, delete_namespace
+from portkey_migrate.apps.objects.operator_state import compare_state
+from portkey_migrate.apps.operators.steps import carry_again, clear_statuses, with_state
 from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.volsync import SafetyBackup
@@ -174,6 +176,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.end_copies(inventory, "last"),
             *(target.gitops.create_backup(inventory) if inventory.backups else []),
             *resume_scalers(inventory),
+            *compare_state(inventory.operator_state),
             *ownership.return_on_talos(inventory),
             *([Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
@@ -257,7 +260,7 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *copy_secrets(inventory),
         *volumes.prepare_source(inventory),
         *volumes.create_claims(inventory),
-        *target.gitops.create_app(inventory),
+        *with_state(target.gitops.create_app(inventory), inventory.operator_state),
         *keep_values(inventory),
         *volumes.mount_claims(inventory),
         *fence_host_paths(inventory),
@@ -279,6 +282,7 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *volumes.check_disks(inventory),
         *replication.links(inventory),
         *arrival.try_pods(inventory, "first", meanwhile=[*_start_relays_and_copies(inventory, stops=stops), *_compare_routes(inventory)]),
+        *carry_again(inventory.operator_state),
         *volumes.copy(inventory, "source", "first"),
         *volumes.protect_copies(inventory),
     ]
@@ -313,6 +317,7 @@ def remove(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *undo(addresses.prepare(inventory)),
         *undo([MapUsbDevice(*app.usb)] if app.usb else []),  # an earlier release has mapped it in the preparation
         *undo(fence_host_paths(inventory)),
+        *clear_statuses(inventory),
         # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
         *(claims if inventory.installed and stops else [*undo(target.gitops.create_app(inventory)), *claims, *undo(copy_secrets(inventory))]),
         *undo(prepare_fence("source", inventory, closed=False) if stops else []),

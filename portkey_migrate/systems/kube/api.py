@@ -11,7 +11,6 @@ from contextlib import suppress
 from typing import Any, NoReturn
 
 from portkey_migrate.core.cluster.managed_fields import MANAGERS
-from portkey_migrate.core.cluster.workloads import LAST_RUN
 from portkey_migrate.core.errors import Conflict, NoReply, NotServed, SendRefused, TurnedAway, UnknownFields, Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.kind_names import is_kubernetes_group
@@ -291,12 +290,12 @@ class Kube(KubeQuestions, ContainerLogs):
             case "create":
                 return self._create(change, kind, headers)
             case "patch":
+                if ownership.IS_PATCHED in (change.after or ()):
+                    change = Change(ref, {}, value_at(seen.object, ownership.NEXT_PATCH))
                 fields = {} if ref.kind == "Operation" else self._fields(change)
                 patch = operation.patch(change, seen.object or {}) if ref.kind == "Operation" else unflatten(fields)
                 patch["metadata"] = {**patch.get("metadata", {}), "resourceVersion": seen.version}
-                subresource = (
-                    "/scale" if kubectl_commands.is_scale(ref.kind, fields) else "/status" if set(fields) in ({LAST_RUN}, {"status"}) else ""
-                )
+                subresource = "/scale" if kubectl_commands.is_scale(ref.kind, fields) else kind.subresource_for(fields)
                 self._write(ref, "PATCH", path + subresource, patch, headers)
             case "delete":
                 options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": seen.uid}, "propagationPolicy": "Background"}

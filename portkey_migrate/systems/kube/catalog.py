@@ -4,13 +4,14 @@ They are kept in memory for one command. A file could hold the kinds of another 
 """
 
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
 from http import HTTPStatus
 from typing import Any, Protocol
 from urllib.parse import quote
 
+from portkey_migrate.core.cluster.workloads import LAST_RUN
 from portkey_migrate.core.errors import UnknownName, Unreachable
 from portkey_migrate.core.model.kind_names import BARE_KINDS, group_and_kind, kind_name
 from portkey_migrate.core.model.known_products import products_of_kind
@@ -49,6 +50,7 @@ class Kind:
     versions: tuple[str, ...] = ()  # the preferred one first; empty if no cluster was asked
     namespaced: bool = True
     verbs: tuple[str, ...] = ()
+    has_status: bool = field(default=True, compare=False)  # as a subresource; a CRD without it keeps `status` like any other field
 
     @property
     def name(self) -> str:
@@ -68,6 +70,10 @@ class Kind:
         if not self.versions and self.kind not in BARE_KINDS:
             return f"{self.kind}.{self.group}".rstrip(".").lower()  # its plural is a guess, and kubectl accepts the singular
         return f"{self.resource}.{self.group}" if "." in self.group else self.resource
+
+    def subresource_for(self, patch: Collection[str]) -> str:
+        """What the path needs at its end for a patch with these fields."""
+        return "/status" if self.has_status and set(patch) in ({"status"}, {LAST_RUN}) else ""
 
     @property
     def is_stored(self) -> bool:
@@ -217,7 +223,8 @@ def _add_aggregated(served: ServedKinds, document: Mapping[str, Any]) -> None:
             for resource in resources:
                 if kind := (resource.get("responseKind") or {}).get("kind"):  # an entry without it has only subresources
                     verbs = tuple(resource.get("verbs") or ())
-                    served.add(Kind(group, kind, resource["resource"], (version["version"],), resource["scope"] == "Namespaced", verbs))
+                    has_status = any(part["subresource"] == "status" for part in resource.get("subresources") or ())
+                    served.add(Kind(group, kind, resource["resource"], (version["version"],), resource["scope"] == "Namespaced", verbs, has_status))
 
 
 def _versions(document: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
@@ -234,9 +241,11 @@ def _add_version(served: ServedKinds, kube: Server, group: str, version: str) ->
     reply = kube.get_once(path, what) if group else kube.get(path, what)  # repeating does not wake an API service
     if not reply.ok and reply.status != HTTPStatus.NOT_FOUND:
         served.silent[group] = f"{version}.{group}"
-    for resource in reply.json.get("resources") or [] if reply.ok else []:
-        if "/" not in resource["name"]:
-            served.add(Kind(group, resource["kind"], resource["name"], (version,), resource["namespaced"], tuple(resource.get("verbs") or ())))
+    resources = {resource["name"]: resource for resource in (reply.json.get("resources") or [] if reply.ok else [])}
+    for name, resource in resources.items():
+        if "/" not in name:
+            verbs = tuple(resource.get("verbs") or ())
+            served.add(Kind(group, resource["kind"], name, (version,), resource["namespaced"], verbs, f"{name}/status" in resources))
 
 
 def not_served_text(side: str, name: str) -> tuple[str, str]:

@@ -126,7 +126,7 @@ def _patch(change: Change, front: list[str], kind: Kind) -> list[str]:
         return [*front, "scale", f"{kind.argument}/{change.ref.name}", f"--replicas={wanted['spec.replicas']}"]
     # Flux removes fields that kubectl has set: the label without which a fence is closed, and a suspension.
     manager = ["--field-manager=portkey-migrate"] if change.ref.kind in ("Namespace", "Kustomization", "HelmRelease") else []
-    subresource = ["--subresource=status"] if LAST_RUN in wanted else []
+    subresource = ["--subresource=status"] if LAST_RUN in wanted or kind.subresource_for(change.after or ()) else []
     return [*front, "patch", f"{kind.argument}/{change.ref.name}", *manager, *subresource, "--type=merge", "-p", _json(unflatten(wanted))]
 
 

@@ -17,6 +17,8 @@ Object = Mapping[str, Any]
 KIND = "Ownership"
 #: The field of an observation that has the fields of the next patch. It is never recorded.
 NEXT_PATCH = "next-patch"
+#: The only field of a change of any other kind that is sent as that patch, because its values can be secret.
+IS_PATCHED = "is-patched"
 #: A field of a change that stands for annotations of the object in `copy-of`: their names.
 COPY_ANNOTATIONS = "copy-annotations"
 #: Beside it: the fields of `spec` that the copy of the last applied manifest lacks.

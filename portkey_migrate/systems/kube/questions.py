@@ -101,8 +101,10 @@ class KubeQuestions(Reader):
 
         `needs_webhooks`: so is a webhook that is down, because the caller has no way on without this patch.
         """
+        kind = self.kind(ref.kind)
+        path = kind.path(ref.namespace, ref.name) + kind.subresource_for(patch)
         try:
-            self.read_request("PATCH", self.kind(ref.kind).path(ref.namespace, ref.name), str(ref), query={"dryRun": "All"}, body=patch)
+            self.read_request("PATCH", path, str(ref), query={"dryRun": "All"}, body=patch)
         except Unreachable as error:
             if not error.status and (needs_webhooks or not error.fails_alone):
                 raise

@@ -1,14 +1,17 @@
 """The objects of `copy-platform` and of `copy-helm-releases`, and the order in which Talos gets them.
 
 Custom resources come before the workloads, because a Pod can need the Secret of a SealedSecret. Webhooks come last, because they refuse each
-request until their Pods run. Nothing is waited for before that.
+request until their Pods run. Nothing is waited for before that. An operator finds its Secrets and the `status` of its resources when it starts.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from portkey_migrate.apps.copies.platform_records import Drift, Records, drift_of_copy, read_records
 from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.objects.ownership import ReturnFields
+from portkey_migrate.apps.operators.discovery import state_of_copies
+from portkey_migrate.apps.operators.steps import carry_again, with_state
 from portkey_migrate.apps.platform.copy.pod_webhooks import AwaitPodWebhooks
 from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents, ReturnFieldsOfDefinition
 from portkey_migrate.apps.platform.custom_dns import COREFILE, AddCustomDns, RestartCoreDns, edits_of, has_own_dns, lacking
@@ -38,7 +41,7 @@ _CUSTOM, _BUILT_IN = "custom resources", "other kinds of Kubernetes"
 _ADMISSION = tuple(
     f"{verb}{part}" for part in ("AdmissionPolicy", "AdmissionPolicyBinding", "WebhookConfiguration") for verb in ("Mutating", "Validating")
 )
-#: No webhook of a component is asked about these, so their deployers get their fields back while the Pods start.
+#: Their deployers get their fields back before a workload is copied. After that, a webhook can be down that is asked about them.
 _PLAIN = (DEFINITION, "PriorityClass", "ServiceAccount", "ClusterRole", "Role", "ClusterRoleBinding", "RoleBinding", "Secret", "ConfigMap")
 #: A route comes after what protects it.
 _ORDER = (*_PLAIN, "StorageClass", "PersistentVolume", CLAIM, "Service", _BUILT_IN, _CUSTOM, *ROUTE_KINDS, *BUILT_IN, *_ADMISSION, "APIService")
@@ -49,12 +52,14 @@ def objects_of_task(context: Context) -> CopiedObjects:
     require_all_kinds(context)
     fates = read_fates(context)
     keys = _without_overtaken_revisions(fates.to_copy, fates, context) | ({COREFILE} if _adds_dns(fates) else set())
+    records = read_records(context)
+    unfinished = keys & {*records.unreturned, *records.unrecorded}
     if context.migration.reached(context.subject, "done"):
-        records = read_records(context)
-        keys = pending_objects(fates, records, context).union(keys & {*records.unreturned, *records.unrecorded})
+        keys = pending_objects(fates, records, context) | unfinished
         keys |= {COREFILE} if CUSTOM_DNS in keys else set()
     later = {*_with_generated_values(keys, fates), *_converted_by_webhooks(keys, context)}
-    return CopiedObjects(_in_order(keys - later), later=_in_order(later))
+    new = keys.difference(read_cluster(context, "target") if context.has_target else ()) | unfinished
+    return CopiedObjects(_in_order(keys - later), later=_in_order(later), operator_state=state_of_copies(fates.to_copy, new, fates.assignment))
 
 
 def pending_objects(fates: Fates, records: Records, context: Context) -> set[ObjectKey]:
@@ -143,18 +148,27 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
     with_pods = {key.namespace for key in keys if key.kind in BUILT_IN}
     namespaces = sorted({key.namespace for key in keys} - {""})
     with_generators = {key.namespace for key in keys if key.kind == writers.EXTERNAL_SECRET}
-    returned_early = [key for key in first if key.kind in (*_PLAIN, "Service")]
+    state = found.operator_state
+    # An object whose fields are not returned yet is taken up again by the next run.
+    returned_early = [key for key in first if key.kind in (*_PLAIN, "Service") and str(key) not in state.settings]
     returned_late = [*(ObjectKey("Namespace", "", name) for name in namespaces), *(key for key in keys if key not in returned_early)]
+    workloads = next((n for n, key in enumerate(first) if key.kind in (*BUILT_IN, *_ADMISSION, "APIService")), len(first))
+    copies: list[Item] = [
+        *(CopyAsItRuns(*key) for key in first[:workloads]),
+        *((ReturnFieldsOfDefinition if key.kind == DEFINITION else ReturnFields)("target", *key) for key in returned_early),
+        *(CopyAsItRuns(*key) for key in first[workloads:]),
+        *_waits(first),
+        *(KeepValues(key.namespace, key.name) for key in first if key.kind == "Secret" and key.namespace in with_generators),
+        *(CopyAsItRuns(*key) for key in later),
+    ]
     return {
         "done": [
             Check("platform-can-be-copied"),
             *((MakeNamespaceOfComponents if name in with_pods else MakeNamespace)(name) for name in namespaces),
-            *(CopyAsItRuns(*key) for key in first),
-            *((ReturnFieldsOfDefinition if key.kind == DEFINITION else ReturnFields)("target", *key) for key in returned_early),
-            *_waits(first),
-            *(KeepValues(key.namespace, key.name) for key in first if key.kind == "Secret" and key.namespace in with_generators),
-            *(CopyAsItRuns(*key) for key in later),
+            *with_state(copies, state),
             *_waits(later),
+            *carry_again(state),
+            *compare_state(state),
             *(ReturnFields("target", *key) for key in returned_late),
             *([AddCustomDns(), RestartCoreDns()] if str(COREFILE) in found.objects else []),
         ]

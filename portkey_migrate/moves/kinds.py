@@ -12,6 +12,7 @@ from portkey_migrate.apps.gitops import takeover
 from portkey_migrate.apps.gitops.argocd import copies as argocd_copies
 from portkey_migrate.apps.platform import seed
 from portkey_migrate.apps.platform.charts import passwords
+from portkey_migrate.apps.platform.copy import last_task
 from portkey_migrate.apps.platform.copy import task as platform_copy
 from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
@@ -284,6 +285,7 @@ class Tasks(Kind[CopiedObjects | Relocation]):
             "run": passwords.secrets_of_releases,
             tasks.COPY_PLATFORM: platform_copy.objects_of_task,
             tasks.COPY_HELM_RELEASES: platform_copy.revisions_of_task,
+            tasks.COPY_WHAT_ACTS_OUTSIDE: last_task.objects_of_task,
             tasks.GIT_TAKES_OVER: takeover.objects_of_task,
             argocd_copies.COPY_APPLICATIONS: argocd_copies.objects_of_task,
             tasks.MOVE_INGRESS_ADDRESS: ingress_address.objects_of_task,

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS_TASK
 from portkey_migrate.apps.gitops.takeover import TAKEOVER_TASK
+from portkey_migrate.apps.platform.copy.last_task import COPY_WHAT_ACTS_OUTSIDE_TASK
 from portkey_migrate.apps.platform.copy.task import COPY_HELM_RELEASES_TASK, COPY_PLATFORM_TASK
 from portkey_migrate.apps.platform.installation import DOWNLOAD_CHARTS_TASK
 from portkey_migrate.apps.platform.seed import SEED_TASKS
@@ -48,6 +49,7 @@ _OF_TASKS = (
     *SEED_TASKS,
     _beginning_with(Check("platform-policies-fit-talos"), COPY_PLATFORM_TASK),
     COPY_HELM_RELEASES_TASK,
+    COPY_WHAT_ACTS_OUTSIDE_TASK,
     CERTIFICATES_TASK,
     *STORAGE_TEST_TASKS,
     COPY_APPLICATIONS_TASK,

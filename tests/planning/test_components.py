@@ -20,7 +20,7 @@ from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from tests.planning.test_platform import copies, from_flux, home_with, installation
 from tests.support.homes import answer, context_of, load, write
-from tests.support.manifests import manifest, of_release, workload
+from tests.support.manifests import manifest, of_release, service, workload
 
 NO_POOLS = {"cephBlockPools": [], "cephECBlockPools": [], "cephFileSystems": [], "cephObjectStores": []}
 CLUSTERS = "cephclusters.ceph.rook.io"
@@ -169,6 +169,7 @@ def test_operator_of_the_monitoring_is_copied_and_its_alertmanager_and_grafana_m
         "Deployment/edge/stack",
         "PrometheusRule/edge/nodes",
         "Secret/edge/sh.helm.release.v1.door.v1",
+        "Secret/loki/loki",
         "ServiceMonitor/edge/door",
     }
     assert [key.name for key in copied.fates(home).later_revisions] == ["sh.helm.release.v1.stack.v1"]
@@ -204,9 +205,10 @@ def test_generated_secrets_are_seeded_before_any_chart(tmp_path):
 
 
 def test_secret_that_a_task_copies_is_not_said_to_stay(tmp_path):
-    home = home_with([manifest("Secret/global-secrets/passwords"), manifest("Secret/old/unused")])
+    home = home_with([manifest("Secret/global-secrets/passwords"), manifest("Secret/old/unused"), service("old", "dead")])
     plan_of(home, tmp_path)
-    assert "names them: Secret/old/unused." in (tmp_path / "phases/migration.yaml").read_text()
+    assert "Secret/old/unused" in copies(home)
+    assert "names them: Service/old/dead." in (tmp_path / "phases/migration.yaml").read_text()
 
 
 # ---- other components ----

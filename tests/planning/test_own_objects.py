@@ -95,11 +95,8 @@ def test_kinds_of_an_own_chart_are_defined_before_it_and_their_chart_may_own_the
 @pytest.mark.parametrize(
     "found",
     [
-        managed_by("traefik", manifest("ConfigMap/edge/state")),
         managed_by("k3s", manifest("Secret/kube-system/n1.node-password.k3s")),
         managed_by("deploy@n1", manifest("ConfigMap/kube-system/local-path-config", annotations={FILE: "local-storage"})),
-        manifest("ConfigMap/edge/of-a-hook", annotations={"helm.sh/hook": "pre-install"}),
-        manifest("ServiceAccount/kube-system/namespace-controller"),
         manifest("ClusterRole//system:basic-user", labels={"kubernetes.io/bootstrapping": "rbac-defaults"}),
         manifest("ClusterRole//portkey-migrate"),
         manifest("Lease/kube-system/leader"),
@@ -107,7 +104,7 @@ def test_kinds_of_an_own_chart_are_defined_before_it_and_their_chart_may_own_the
     ],
     ids=lambda found: found["metadata"]["name"],
 )
-def test_what_a_hook_a_controller_or_k3s_has_made_is_neither_copied_nor_named(tmp_path, found):
+def test_what_a_controller_or_k3s_has_made_is_neither_copied_nor_named(tmp_path, found):
     home = traefik_with({}, found)
     assert (added_to(home), plan_of(home, tmp_path).not_copied) == (set(), {})
 
@@ -120,6 +117,10 @@ def test_what_a_hook_a_controller_or_k3s_has_made_is_neither_copied_nor_named(tm
         manifest("PodDisruptionBudget/edge/one", {"selector": {"matchLabels": {"app": "door"}}}),
         manifest("NetworkPolicy/edge/only-from-the-tunnel", {"ingress": [{"from": [{"namespaceSelector": {}}]}]}),
         manifest("PriorityClass//important"),
+        managed_by("traefik", manifest("ConfigMap/edge/state")),
+        manifest("ConfigMap/edge/of-a-hook", annotations={"helm.sh/hook": "pre-install"}),
+        manifest("ServiceAccount/kube-system/robot"),
+        manifest("DNSEndpoint.externaldns.k8s.io/edge/mail"),
         manifest("ConfigMap/edge/of-the-chart", **of_release("edge", "door")),
         manifest("Secret/edge/sh.helm.release.v1.door.v1", labels={"owner": "helm", "name": "door"}),
         binding("ClusterRoleBinding//family", {"kind": "Group", "name": "oidc:family"}),
@@ -135,7 +136,7 @@ def test_parts_of_a_product_from_manifests_are_copied_unless_talos_has_its_own(t
     labels = {"app.kubernetes.io/part-of": "argocd"}
     server = workload("Deployment/argocd/server", image="argoproj/argocd", secrets=["keys"], labels=labels)
     parts = [manifest("Secret/argocd/keys"), service("argocd", "server"), manifest("NetworkPolicy/argocd/redis", labels=labels)]
-    parts.append(manifest("ConfigMap/argocd/argocd-cm"))
+    parts.append(manifest("ConfigMap/argocd/argocd-cm", labels=labels))
     home = home_with([server, *parts, ingress("argocd", "ui", "server")], target=[server] if is_on_talos else None)
     expected = {"Ingress/argocd/ui", *(ObjectKey.of(found).as_in_plans for found in parts if not is_on_talos)}
     assert (added_to(home), plan_of(home, tmp_path).not_copied) == (expected, {})
@@ -146,9 +147,7 @@ def test_parts_of_a_product_from_manifests_are_copied_unless_talos_has_its_own(t
     [
         ([manifest("RuntimeClass//gvisor")], "bound to nodes"),
         ([manifest("StorageClass//zfs", provisioner="zfs.csi.openebs.io")], "lacks their driver"),
-        ([manifest("Secret/edge/office", labels={"argocd.argoproj.io/secret-type": "cluster"})], "deploy to these clusters twice"),
-        ([manifest("DNSEndpoint.externaldns.k8s.io/edge/mail")], "act outside"),
-        ([manifest("Ingress/edge/private", {"ingressClassName": "tailscale"})], "act outside"),
+        ([manifest("BGPPeer.metallb.io/edge/router")], "lacks their controller"),
         ([manifest("Middleware/edge/old", {"forwardAuth": {"address": "http://192.168.0.11:9091"}})], "name an address"),
         ([manifest("PodDisruptionBudget/kube-system/vip", {"selector": {"matchLabels": {"app": "announcer"}}})], "that Talos does not get"),
         ([binding("ClusterRoleBinding//old", {"kind": "ServiceAccount", "namespace": "gone", "name": "robot"})], "would get their rights"),
@@ -161,6 +160,28 @@ def test_exception_is_named_with_its_reason(tmp_path, objects, reason):
     assert (added_to(home), len(plan.not_copied)) == (set(), len(objects))
     assert all(reason in found for found in plan.not_copied.values())
     assert any(reason in warning for warning in init._warnings(home))
+
+
+@pytest.mark.parametrize(
+    "found",
+    [
+        manifest("Secret/edge/office", labels={"argocd.argoproj.io/secret-type": "cluster"}),
+        manifest("Ingress/edge/private", {"ingressClassName": "tailscale"}),
+    ],
+    ids=lambda found: found["kind"],
+)
+def test_what_acts_outside_is_copied_when_k3s_is_about_to_end(tmp_path, found):
+    home = traefik_with({}, found)
+    plan = plan_of(home, tmp_path)
+    assert (added_to(home), fates(home).last, plan.not_copied) == (set(), {ObjectKey.of(found)}, {})
+    assert plan.subjects()[-4:] == ["task/k3s-may-end", "task/copy-what-acts-outside", "node/n1", "node/n2"]
+
+
+def test_accounts_of_the_controllers_of_kubernetes_are_not_copied():
+    account = {"kind": "ServiceAccount", "namespace": "kube-system", "name": "namespace-controller"}
+    bound = binding("ClusterRoleBinding//system:controller:namespace-controller", account)
+    bound["metadata"]["labels"] = {"kubernetes.io/bootstrapping": "rbac-defaults"}
+    assert added_to(traefik_with({}, manifest("ServiceAccount/kube-system/namespace-controller"), bound)) == set()
 
 
 def test_route_stays_if_the_controller_of_talos_would_ignore_its_login(tmp_path):
@@ -177,7 +198,7 @@ def test_route_stays_if_the_controller_of_talos_would_ignore_its_login(tmp_path)
 def test_objects_beside_another_component_follow_the_decision(tmp_path, choice, expected):
     home = velero(manifest("ConfigMap/edge/plugins"), manifest("Schedule.velero.io/edge/nightly"))
     plan = plan_of(home, tmp_path, choice)
-    assert (copies_under(plan, home) & added_to(home), [*plan.not_copied]) == (expected, ["Schedule.velero.io/edge/nightly"])
+    assert (copies_under(plan, home) & added_to(home), [*plan.not_copied]) == (expected, [])
 
 
 @pytest.mark.parametrize("name", ["private.yaml", "secrets://private.yaml", "secrets+age-import:///keys/age.txt?private.yaml"])
@@ -259,13 +280,13 @@ def test_exposed_workload_of_the_monitoring_keeps_its_service(label):
     [
         ("kubectl-create", "12:00:05", {}, True),
         (APPLY, "15:00:00", {}, True),
-        (APPLY, "12:00:05", {}, False),
+        (APPLY, "12:00:05", {}, True),
         (APPLY, "15:00:00", {"app.kubernetes.io/part-of": "argocd"}, False),
         (APPLY, "12:00:05", OF_A_CHART, False),
     ],
-    ids=["other command", "later", "same installation", "of an upgrade", "helm template"],
+    ids=["other command", "later", "same time", "of an upgrade", "helm template"],
 )
-def test_object_with_the_name_of_a_component_of_talos_is_copied_unless_it_was_installed_with_that(manager, at, labels, is_copied):
+def test_object_beside_a_component_of_talos_is_copied_unless_it_was_installed_with_that(manager, at, labels, is_copied):
     server = workload("Deployment/argocd/argocd", image="argoproj/argocd", labels={"app.kubernetes.io/part-of": "argocd", **OF_A_CHART})
     added = [service_for("argocd", "argocd", labels=labels), manifest("ConfigMap/argocd/argocd-extra", labels=labels)]
     home = home_with([made(APPLY, server), *(made(manager, found, at) for found in added)], target=[server])

@@ -209,7 +209,7 @@ def test_each_setting_is_copied_or_named_with_its_reason(plan_of):
     plan = plan_of(home)
     assert {key.name for key in copied.missing(home)} == {"cert-manager", "account", "acme", "nightly", "coredns-custom", "two"}
     assert plan.not_copied == {
-        "Plan.upgrade.cattle.io/a/k3s": "they upgrade or configure K3s",
+        "Plan.upgrade.cattle.io/a/k3s": "Talos lacks their controller, or has one with its own settings",
         "StorageClass/ssd": "they are bound to nodes or disks of K3s",
     }
 

@@ -66,6 +66,9 @@ class FakeCluster(ReadOnlySystem):
             if its_kind == kind and namespace in ("", its_namespace)
         ], "1"
 
+    def definitions(self):
+        return self.list("CustomResourceDefinition")[0]
+
     def all_objects(self, in_parallel: object) -> Mapping[str, Any]:
         served = [manifest for manifest in self.objects.values() if manifest["kind"] not in self.unserved]
         return all_objects(served, dict.fromkeys(self.hidden, "forbidden"))

@@ -32,6 +32,17 @@ def workload(text, *, image="", claims=(), secrets=(), env=(), pods=None, spec=N
     return manifest(text, body | (spec or {}), **metadata)
 
 
+def operator(namespace, group, name="tea-operator", **settings):
+    """A Deployment with an account that may change the objects of an API group in all namespaces."""
+    subjects = [{"kind": "ServiceAccount", "namespace": namespace, "name": name}]
+    return [
+        workload(f"Deployment/{namespace}/{name}", pods={"serviceAccountName": name}, **settings),
+        manifest(f"ServiceAccount/{namespace}/{name}"),
+        manifest(f"ClusterRole//{name}", rules=[{"apiGroups": [group], "resources": ["*"], "verbs": ["*"]}]),
+        manifest(f"ClusterRoleBinding//{name}", roleRef={"kind": "ClusterRole", "name": name}, subjects=subjects),
+    ]
+
+
 def service(namespace, name, **spec):
     return manifest(f"Service/{namespace}/{name}", {"selector": {"app": name}, "ports": [{"port": 80}], **spec})
 

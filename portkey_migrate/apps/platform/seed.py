@@ -18,13 +18,14 @@ from portkey_migrate.core.items import Recipe
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
-from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
+from portkey_migrate.core.model.tasks import COPY_SETTINGS, COPY_WHAT_ACTS_OUTSIDE, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.inspection.assignment.field_managers import managers_of
 from portkey_migrate.inspection.assignment.objects import Object, ObjectIndex, ObjectMeta
 from portkey_migrate.inspection.objects.object_rules import rule_of
 from portkey_migrate.inspection.objects.writers import EXTERNAL_SECRET, SEALING_KEY
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
+from portkey_migrate.inspection.platform.planned_copy import read_fates
 
 #: Secrets that belong to one cluster.
 _NOT_COPIED = (ACCOUNT_TOKEN, "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
@@ -115,6 +116,8 @@ class ReturnGatewayDefinition(ReturnFields):
 
 def objects_of(task: Task, context: Context) -> list[ObjectKey]:
     """What a task would copy now."""
+    if task.method == COPY_WHAT_ACTS_OUTSIDE:
+        return sorted(read_fates(context).last)
     if task.method not in _SELECTIONS:
         return [*map(ObjectKey.parse, task.copies)]
     return [ObjectKey(kind, ObjectMeta(found).namespace, ObjectMeta(found).name) for kind, found in _SELECTIONS[task.method](context)]

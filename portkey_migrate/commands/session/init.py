@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 from zoneinfo import ZoneInfo
 
 from portkey_migrate.apps.local_time.mounts import zone_volumes
-from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.workloads.members import replicating_apps
 from portkey_migrate.commands.session import plan_folder
 from portkey_migrate.commands.session.connections import Connections, environment
@@ -288,7 +287,7 @@ def _demands(home: Home) -> list[str]:
 
 
 def _warnings(home: Home) -> list[str]:
-    of_apps = warnings(home, carried_settings(copied.planned_tasks(home)))
+    of_apps = warnings(home, copied.arriving(home))
     return [*of_apps, *doubts.of_platform(home), *copied.about_staying_objects(home), *about_groups(home.order)]
 
 

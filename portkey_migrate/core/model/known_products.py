@@ -23,6 +23,13 @@ class Product(NamedTuple):
     acts_outside: bool = False  # it may, so the owner decides whether both clusters run it
     resources_act_outside: bool = False  # the copy of a custom resource could take an address, deploy an app or write a backup
     keeps_state: bool = False  # in its custom resources, so these belong to the platform even if an app refers to them
+    passive: str = ""  # with `resources_act_outside`: the kinds that do not
+    acting: str = ""  # without it: the kinds that do
+    state: str = ""  # the kinds in which it keeps the state of one cluster, or a record of what has run
+    own_kinds: str = ""  # the kinds of settings that fit only one cluster
+    state_label: str = ""  # LABEL=VALUE of the objects of Kubernetes' kinds that it makes for one cluster
+    state_manager: str = ""  # or their only field manager
+    identity: str = ""  # the Secret beside it with which it is one device at its provider
     stays_on_k3s: bool = False  # Talos has its own, or needs none
     chart: str = ""  # "": as `name`
     also_named: str = ""  # a further word by which the name of a task or a chart tells that it installs this product
@@ -38,6 +45,10 @@ class Product(NamedTuple):
         """Whether Talos needs it in another form than K3s has it, for good."""
         return bool(self.repository)
 
+    def acts_through(self, kind: str) -> bool:
+        """Whether a custom resource of this kind, which has no group, could act outside its cluster."""
+        return kind not in self.passive.split() if self.resources_act_outside else kind in self.acting.split()
+
     @property
     def words(self) -> list[str]:
         """Those by which the name of a task or a chart tells that it installs this product."""
@@ -50,13 +61,17 @@ ROWS = (
     Product("coredns", "coredns coredns-coredns k8s-dns-node-cache", stays_on_k3s=True),
     Product("cilium", "cilium/* cilium cilium-envoy hubble-relay hubble-ui cilium-cilium cilium-operator*", "https://helm.cilium.io",
             Versions("1.20.5", has_run="1.20.5"), "cilium.io",
-            title="Cilium", stays_on_k3s=True, resources_act_outside=True),  # facts/platform-components#cilium-on-talos
-    Product("calico", "calico/* calico-node calico-kube-controllers tigera/operator", stays_on_k3s=True),
+            title="Cilium", stays_on_k3s=True, resources_act_outside=True, passive="CiliumGatewayClassConfig",
+            state="CiliumNode CiliumIdentity CiliumEndpoint CiliumEndpointSlice",
+            own_kinds="CiliumL2AnnouncementPolicy CiliumLoadBalancerIPPool"),  # facts/platform-components#cilium-on-talos
+    Product("calico", "calico/* calico-node calico-kube-controllers tigera/operator", groups="crd.projectcalico.org", title="Calico",
+            stays_on_k3s=True, state="BlockAffinity ClusterInformation IPAMBlock IPAMConfig IPAMHandle"),
     Product("flannel", "flannel flannel-cni-plugin", stays_on_k3s=True),
     Product("kube-vip", "kube-vip kube-vip-*", stays_on_k3s=True),
     Product("klipper-lb", "klipper-lb", stays_on_k3s=True),
     Product("klipper-helm", "klipper-helm", groups="helm.cattle.io", title="K3s", stays_on_k3s=True, resources_act_outside=True),
-    Product("k3s", groups="k3s.cattle.io", title="K3s", stays_on_k3s=True, resources_act_outside=True, keeps_state=True),
+    Product("k3s", groups="k3s.cattle.io", title="K3s", stays_on_k3s=True, resources_act_outside=True, keeps_state=True,
+            own_kinds="Addon ETCDSnapshotFile"),
     Product("kured", "kured", stays_on_k3s=True),
     Product("system-upgrade-controller", "system-upgrade-controller", groups="upgrade.cattle.io",
             stays_on_k3s=True, resources_act_outside=True, keeps_state=True),
@@ -64,10 +79,12 @@ ROWS = (
     Product("multus", "multus-cni", acts_outside=True),
     Product("istio", "istio/pilot istio/proxyv2 istio/ztunnel istio/install-cni", acts_outside=True),
     Product("linkerd", "linkerd/*", acts_outside=True),
-    Product("tailscale-operator", "tailscale/k8s-operator", groups="tailscale.com", acts_outside=True, resources_act_outside=True),
+    Product("tailscale-operator", "tailscale/k8s-operator", groups="tailscale.com", acts_outside=True, resources_act_outside=True,
+            passive="ProxyClass", state_label="tailscale.com/managed=true", identity="operator"),
     Product("twingate-operator", "twingate/kubernetes-operator", groups="twingate.com", acts_outside=True, resources_act_outside=True),
     Product("argocd-image-updater", "argocd-image-updater", acts_outside=True),
-    Product("flux-operator", "flux-operator", groups="fluxcd.controlplane.io", acts_outside=True, resources_act_outside=True),
+    Product("flux-operator", "flux-operator", groups="fluxcd.controlplane.io", acts_outside=True, resources_act_outside=True,
+            state="FluxReport", own_kinds="FluxInstance"),  # its copy would deploy the directory of K3s
     Product("rook", "rook/ceph ceph/ceph", "https://charts.rook.io/release", chart="rook-ceph", also_named="ceph", versioned_image="ceph",
             drivers={"*rbd.csi.ceph.com": "ceph-rbd", "*cephfs.csi.ceph.com": "cephfs"},  # Rook puts its namespace before these
             groups="ceph.rook.io", acts_outside=True, resources_act_outside=True, keeps_state=True, privileged=True,
@@ -75,10 +92,14 @@ ROWS = (
     Product("cephcsi", "cephcsi/* cephcsi", acts_outside=True),
     Product("openebs", "openebs/*", acts_outside=True),
     Product("democratic-csi", "democratic-csi", acts_outside=True),
-    Product("velero", "velero/* velero", groups="velero.io", title="Velero", acts_outside=True, resources_act_outside=True),
+    Product("velero", "velero/* velero", groups="velero.io", title="Velero", acts_outside=True, resources_act_outside=True,
+            passive="BackupStorageLocation VolumeSnapshotLocation",
+            state="Backup BackupRepository DataDownload DataUpload DeleteBackupRequest DownloadRequest PodVolumeBackup PodVolumeRestore Restore "
+                  "ServerStatusRequest"),
     Product("rancher", "rancher/rancher rancher/rancher-* rancher/fleet rancher/fleet-agent", groups="management.cattle.io",
             acts_outside=True, resources_act_outside=True, keeps_state=True),
-    Product("kyverno", "kyverno/* kyverno", acts_outside=True),
+    Product("kyverno", "kyverno/* kyverno", groups="kyverno.io wgpolicyk8s.io", title="Kyverno", acts_outside=True,
+            state="ClusterEphemeralReport ClusterPolicyReport EphemeralReport PolicyReport UpdateRequest"),
     Product("descheduler", "descheduler", acts_outside=True),
     Product("spegel", "spegel", acts_outside=True),
     Product("kubelet-csr-approver", "kubelet-csr-approver", acts_outside=True),
@@ -86,7 +107,8 @@ ROWS = (
     Product("gha-runner-scale-set-controller", "gha-runner-scale-set-controller", groups="actions.github.com",
             title="the Actions Runner Controller", acts_outside=True, resources_act_outside=True),
     Product("prometheus-operator", "prometheus-operator", groups="monitoring.coreos.com", title="the Prometheus operator",
-            chart="kube-prometheus-stack", acts_outside=True),
+            chart="kube-prometheus-stack", acts_outside=True, state_label="app.kubernetes.io/managed-by=prometheus-operator",
+            state_manager="PrometheusOperator"),
     Product("kube-state-metrics", "kube-state-metrics", acts_outside=True),
     Product("node-exporter", "node-exporter", acts_outside=True),
 
@@ -94,6 +116,7 @@ ROWS = (
             overrides=(("args", ["--kubelet-insecure-tls"], "the kubelets on Talos use self-signed certificates"),)),
     Product("metallb", "metallb/* metallb/controller metallb/speaker", "https://metallb.github.io/metallb", Versions("0.15.2", has_run="0.15.2"),
             "metallb.io", title="MetalLB", resources_act_outside=True, keeps_state=True, versioned_image="controller", privileged=True,
+            state="ConfigurationState ServiceBGPStatus ServiceL2Status", own_kinds="IPAddressPool L2Advertisement",
             why="gives Services an IP address", overrides=(("speaker.ignoreExcludeLB", True, "Talos excludes control planes by a label"),)),
     Product("local-path-provisioner", "local-path-provisioner local-volume-provisioner", "https://charts.containeroo.ch",
             Versions("0.0.37", has_run="0.0.31", program="0.0.36"), drivers={"local-path": "local-path", "*/*local-path*": "local-path"},
@@ -105,27 +128,31 @@ ROWS = (
     Product("longhorn", "longhornio/* longhornio-* longhorn-manager longhorn-ui longhorn-engine", "https://charts.longhorn.io",
             Versions("1.10.2"), "longhorn.io", {"*driver.longhorn.io": "longhorn"}, "Longhorn",
             versioned_image="longhorn-manager", storage_classes="longhorn longhorn-static",
-            keeps_state=True, privileged=True, why="needs the Talos extensions iscsi-tools and util-linux-tools"),
+            state="BackingImageDataSource BackingImageManager Backup BackupBackingImage BackupVolume DataEngineUpgradeManager Engine EngineFrontend "
+                  "EngineImage InstanceManager InstanceManagerUpgrade InstanceManagerUpgradeControl Node NodeDataEngineUpgrade Orphan Replica "
+                  "Setting Shard ShardGroup ShareManager Snapshot SnapshotGroup SupportBundle SystemBackup SystemRestore Volume VolumeAttachment",
+            state_manager="longhorn-manager", keeps_state=True, privileged=True, why="needs the Talos extensions iscsi-tools and util-linux-tools"),
     Product("snapshot-controller", "snapshot-controller snapshot-validation-webhook", groups="snapshot.storage.k8s.io",
-            title="the snapshot controller"),
+            title="the snapshot controller", state="VolumeSnapshotContent"),
     Product("volsync", "backube/volsync volsync", groups="volsync.backube", title="VolSync", resources_act_outside=True),
     Product("cert-manager", "cert-manager-* trust-manager", versions=Versions(has_run="v1.21.3"), groups="cert-manager.io",
-            versioned_image="cert-manager-controller"),
+            versioned_image="cert-manager-controller", state="CertificateRequest Challenge Order"),
     Product("external-secrets", "external-secrets", versions=Versions(has_run="0.16.2"), groups="external-secrets.io",
-            title="External Secrets"),
+            title="External Secrets", acting="ClusterPushSecret PushSecret", state="GeneratorState"),
     Product("sealed-secrets", "sealed-secrets-controller", versions=Versions(has_run="2.19.3"), groups="bitnami.com",
             title="Sealed Secrets", versioned_image="controller"),
     Product("csi-driver-smb", "smbplugin", drivers={"*smb.csi.k8s.io": "smb"}),
-    Product("node-feature-discovery", "node-feature-discovery", groups="nfd.k8s-sigs.io"),
+    Product("node-feature-discovery", "node-feature-discovery", groups="nfd.k8s-sigs.io", state="NodeFeature"),
     Product("device-plugin", "*-device-plugin intel-gpu-plugin intel-deviceplugin-operator", groups="deviceplugin.intel.com"),
     Product("reflector", "emberstack/kubernetes-reflector kubernetes-reflector kubernetes-replicator"),
     Product("reloader", "stakater/reloader reloader"),
     Product("keda", "kedacore/* keda keda-metrics-apiserver keda-admission-webhooks", groups="keda.sh", title="KEDA"),
     Product("vpa", "autoscaling/vpa-* vpa-recommender vpa-updater vpa-admission-controller", groups="autoscaling.k8s.io",
-            title="the Vertical Pod Autoscaler"),
+            title="the Vertical Pod Autoscaler", state="VerticalPodAutoscalerCheckpoint"),
     Product("cloudnative-pg", "cloudnative-pg plugin-barman-cloud", groups="postgresql.cnpg.io",
-            title="CloudNativePG", resources_act_outside=True),
-    Product("mariadb-operator", "mariadb-operator", groups="k8s.mariadb.com", title="the MariaDB operator", resources_act_outside=True),
+            title="CloudNativePG", resources_act_outside=True, passive="ClusterImageCatalog ImageCatalog", state="Backup"),
+    Product("mariadb-operator", "mariadb-operator", groups="k8s.mariadb.com", title="the MariaDB operator", resources_act_outside=True,
+            state="Restore"),
     Product("gateway-api", groups="gateway.networking.k8s.io", title="the Gateway API"),  # it has only CRDs, which Envoy Gateway brings too
     Product("envoy", "envoyproxy/gateway", groups="gateway.envoyproxy.io gateway.networking.k8s.io", title="Envoy Gateway"),
     Product("contour", "projectcontour/contour", groups="projectcontour.io", title="Contour"),
@@ -135,9 +162,10 @@ ROWS = (
             title="Traefik"),
     Product("ingress-nginx", "ingress-nginx/* ingress-nginx/controller nginx-ingress-controller", versioned_image="controller"),
     Product("argocd", "argoproj/argocd argocd", versions=Versions(has_run="9.5.21"), title="Argo CD", chart="argo-cd",
-            groups="Application.argoproj.io ApplicationSet.argoproj.io AppProject.argoproj.io", resources_act_outside=True),
+            groups="Application.argoproj.io ApplicationSet.argoproj.io AppProject.argoproj.io", resources_act_outside=True, passive="AppProject"),
     Product("flux-system", "fluxcd/* source-controller kustomize-controller fluxcd/helm-controller fluxcd/notification-controller",
-            groups="fluxcd.io", title="Flux", resources_act_outside=True, chart="flux2", also_named="flux", versioned_image="controller"),
+            groups="fluxcd.io", title="Flux", resources_act_outside=True, chart="flux2", also_named="flux", versioned_image="controller",
+            state="HelmChart"),
 )  # fmt: skip
 PRODUCTS = {product.name: product for product in ROWS}
 #: By the name of a program or a chart.

@@ -20,6 +20,8 @@ VALUES_OF_K3S = re.compile(r"k3s:((?:release|Application|HelmChartConfig)/[a-z0-
 COPY_SETTINGS = "copy-settings"
 #: The task that copies the components of K3s, and the one that completes their Helm releases after the apps.
 COPY_PLATFORM, COPY_HELM_RELEASES = "copy-platform", "copy-helm-releases"
+#: The task that copies, when K3s is about to end, the objects with which both clusters would act on an outside system.
+COPY_WHAT_ACTS_OUTSIDE = "copy-what-acts-outside"
 
 #: The strategies: apps and machines move one after the other, or all apps stop, every machine gets Talos, and then all start there.
 ROLLING, ALL_AT_ONCE = "rolling", "all-at-once"

@@ -16,6 +16,11 @@ RELEASE = "release"
 INSTANCE = "app.kubernetes.io/instance"
 
 
+def is_deployer(key: ObjectKey) -> bool:
+    """Whether an object tells Flux, Argo CD or K3s what to deploy."""
+    return key.kind in (*DEPLOYER_KINDS, "ApplicationSet", "AppProject") or group_and_kind(key.kind)[0] == "source.toolkit.fluxcd.io"
+
+
 def kustomization_contents(kustomization: Object) -> Iterator[tuple[str, str, str]]:
     """The kind with its group, the namespace and the name of each object that a Kustomization has applied."""
     for entry in value_at(kustomization, "status.inventory.entries") or []:
@@ -80,6 +85,10 @@ class Deployers:
         found = self._by_flux_label("Kustomization", "kustomize", manifest) or self._listed_by.get(key) or self._application_of(key, manifest)
         release = None if found or key.kind in DEPLOYER_KINDS else self.release_of(key)
         return self.source_of(release) if release is not None and release.kind != RELEASE else found
+
+    def nearest(self, key: ObjectKey) -> ObjectKey | None:
+        """The Helm release of an object, or else its Kustomization or Application."""
+        return self.release_of(key) or self.source_of(key)
 
     def installation_of(self, key: ObjectKey) -> Hashable:
         """What a workload was installed with: its Helm release, or the instance that its labels name. Otherwise its own key."""

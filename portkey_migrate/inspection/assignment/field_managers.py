@@ -9,11 +9,18 @@ _EXPOSE = "kubectl-expose"
 _CREATING = frozenset({"kubectl", "kubectl-client-side-apply", "kubectl-create", _EXPOSE})
 #: K3s applies the files of its folder `manifests` as `deploy@NODE`.
 _DEPLOYING = re.compile("helm|argocd|kustomize-controller|flux|deploy@")
+#: Kubernetes, K3s and Talos themselves. Some of K3s end with the name of a node.
+_OF_THE_CLUSTER = re.compile("k3s|k3s-supervisor@.*|helm-controller@.*|talos|kube-apiserver|kube-controller-manager|api-priority-and-fairness-.*")
 _OF_DEPLOYERS = ("meta.helm.sh/release-name", "argocd.argoproj.io/tracking-id")
 
 
 def managers_of(manifest: Object) -> set[str]:
     return {entry.get("manager", "") for entry in manifest["metadata"].get("managedFields") or ()}
+
+
+def creators_of(manifest: Object) -> set[str]:
+    """The field managers of an object, without those of its cluster."""
+    return {manager for manager in managers_of(manifest) if not _OF_THE_CLUSTER.fullmatch(manager)}
 
 
 def kubectl_creators(manifest: Object) -> set[str]:

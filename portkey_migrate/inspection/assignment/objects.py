@@ -16,7 +16,8 @@ from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import kind_name_of
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, kind_name_of
+from portkey_migrate.core.model.known_products import Product, products_of_kind
 from portkey_migrate.systems.kube.catalog import kind_of, not_served_text
 from portkey_migrate.systems.kube.listings import INCOMPLETE, InParallel, one_by_one
 from portkey_migrate.systems.kube.mentions import MENTIONS
@@ -129,6 +130,17 @@ class Pods(NamedTuple):
 def short_kind(key: ObjectKey) -> str:
     """The kind of an object without its group."""
     return key.kind.partition(".")[0]
+
+
+def is_custom(key: ObjectKey) -> bool:
+    """Whether the kind of an object is no part of Kubernetes itself."""
+    return not is_kubernetes_group(group_and_kind(key.kind)[0])
+
+
+def products_of(key: ObjectKey) -> list[Product]:
+    """The known products that define the kind of an object."""
+    group, kind = group_and_kind(key.kind)
+    return products_of_kind(f"{kind}.{group}")
 
 
 def unmarked(manifest: Object) -> Object:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Plan, Task
 from portkey_migrate.inspection.network.plugins import CILIUM, ENFORCERS, cilium_settings, policy_enforcer
-from portkey_migrate.inspection.platform.provided import provides
+from portkey_migrate.inspection.platform.components import installs
 from portkey_migrate.systems.k3s.node_options import options_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of
 
@@ -59,7 +59,7 @@ def _of_tasks(tasks: Iterable[Task], plan: Plan) -> Enforcement | None:
 def _installs(task: Task, program: str) -> bool:
     """A command counts too, as in `cilium install` or `helm upgrade --install calico`."""
     pairs = ({first.removeprefix("--"), second} for words in task.commands.run for first, second in pairwise(words))
-    return provides(task, [program]) or {"install", program} in pairs
+    return installs(task, program) or {"install", program} in pairs
 
 
 def _match_mode(command: Sequence[str], plan: Plan) -> str:

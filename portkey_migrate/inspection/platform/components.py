@@ -32,7 +32,7 @@ class Terms:
     carried: Collection[str] | None = None  # None: all that are not left
     installed_apps: Collection[str] = ()
     not_copied: Mapping[str, str] = field(default_factory=dict)
-    on_talos: ClusterObjects = field(default_factory=lambda: ClusterObjects.from_manifests(()))  # at least its workloads and StorageClasses
+    on_talos: ClusterObjects = field(default_factory=lambda: ClusterObjects.from_manifests(()))  # at least its workloads, StorageClasses and CRDs
     has_copy_task: bool = True
     moves_at_once: bool = False
 
@@ -49,7 +49,7 @@ class Component(NamedTuple):
     name: str
     workloads: Sequence[ObjectKey]
     products: Sequence[Product]  # the known ones, its main product first
-    needs_decision: bool  # it may act outside the cluster
+    needs_decision: bool  # it may act outside the cluster, while both clusters run it
     way: Way
 
 
@@ -74,7 +74,7 @@ def components_of(assignment: Assignment, terms: Terms) -> list[Component]:
     for name, workloads in sorted(grouped((name_of(key), key) for key in products).items()):
         known = sorted({product.name: product for key in workloads if (product := products[key])}.values(), key=_precedence)
         serves_an_alertmanager = bool(with_alertmanager) and _MONITORING[0] in (name, *(product.name for product in known))
-        needs_decision = not serves_an_alertmanager and (not known or any(product.acts_outside for product in known))
+        needs_decision = not (serves_an_alertmanager or terms.moves_at_once) and (not known or any(product.acts_outside for product in known))
         component = Component(name, workloads, known, needs_decision, Way.COPIED)
         way = _way_of(component, assignment, terms)
         found.append(component._replace(way=way, needs_decision=needs_decision and way not in (Way.OWN, Way.ABSENT)))
@@ -104,7 +104,7 @@ def _way_of(component: Component, assignment: Assignment, terms: Terms) -> Way:
     main = next(iter(component.products), None)
     if component.name in terms.left:
         return Way.LEFT
-    if (main is not None and main.name == "coredns") or _runs_on_talos(component, assignment, terms.on_talos):
+    if (main is not None and main.name == "coredns") or runs_on_talos(component, assignment, terms.on_talos):
         return Way.OWN
     if main is not None and main.stays_on_k3s:
         return Way.ABSENT
@@ -116,7 +116,7 @@ def _way_of(component: Component, assignment: Assignment, terms: Terms) -> Way:
     return Way.COPIED if is_decided else Way.UNDECIDED
 
 
-def _runs_on_talos(component: Component, assignment: Assignment, on_talos: ClusterObjects) -> bool:
+def runs_on_talos(component: Component, assignment: Assignment, on_talos: ClusterObjects) -> bool:
     """The product alone does not tell: a DNS webhook of cert-manager is no cert-manager."""
     main = component.products[0].name if component.products else ""
     of_talos = dict(_images_from_elsewhere(on_talos))
@@ -147,12 +147,10 @@ def _installs_component(task: Task, component: Component, assignment: Assignment
     if any(installation.key in releases for installation in helm.installations(task.commands.run)):
         return True
     words = component.products[0].words if component.products else []
-    return any(installs(task, word) for word in (component.name, *words))
+    return installs(task, component.name, *words)
 
 
-def installs(task: Task, product: str) -> bool:
-    """Whether the name of a task, or that of its chart, says that it installs a product."""
-    names = [installation.repository_and_chart[1] for installation in helm.installations(task.commands.run)]
-    if task.name.startswith(("install-", "carry-")):
-        names.append(task.name)
-    return any(f"-{product}-" in f"-{name}-" for name in names)
+def installs(task: Task, *words: str) -> bool:
+    """Whether a task is named `install-WORD`, or installs a chart with exactly such a name. The last comparison looks whether Talos runs it."""
+    charts = (installation.repository_and_chart[1] for installation in helm.installations(task.commands.run))
+    return any(task.name in (f"install-{word}", f"carry-{word}") for word in words) or any(chart in words for chart in charts)

@@ -8,25 +8,28 @@ from functools import cached_property
 from itertools import chain
 from typing import Literal, NamedTuple
 
+from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.known_products import PRODUCTS, Product, products_of_kind
+from portkey_migrate.core.model.tasks import COPY_WHAT_ACTS_OUTSIDE
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS
-from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, is_common_namespace, short_kind
-from portkey_migrate.inspection.network.route_addresses import GATEWAY
+from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS, K3S_CHART, is_deployer
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, is_common_namespace, is_custom, products_of, short_kind
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.address_requests import requests_of
 from portkey_migrate.inspection.objects.object_rules import is_unknown
 from portkey_migrate.inspection.objects.writers import SEALING_KEY, original_of
 from portkey_migrate.inspection.platform.components import Component, Terms, Way, components_of
-from portkey_migrate.inspection.platform.exceptions import OF_A_CARRIED_COMPONENT, Exceptions
+from portkey_migrate.inspection.platform.exceptions import ARGOCD_SECRET, Exceptions
+from portkey_migrate.inspection.platform.one_cluster import is_state
 from portkey_migrate.inspection.platform.origins import Origins, is_helm_revision
 from portkey_migrate.inspection.storage.nfs import share_of
 from portkey_migrate.systems.helm import texts_in
 from portkey_migrate.systems.kube import cluster_role, journal_secrets
+from portkey_migrate.systems.kube.catalog import kind_of
 
 DEFINITION = "CustomResourceDefinition"
 CUSTOM_DNS = ObjectKey("ConfigMap", "kube-system", "coredns-custom")
@@ -35,7 +38,6 @@ _NEEDED = ("Secret", "ConfigMap", "ServiceAccount", "Role", "RoleBinding", "Clus
 _MAKERS = ("ExternalSecret", "SealedSecret", "Certificate", "Issuer", "SecretStore")
 _GENERATORS = ".generators.external-secrets.io"
 _RUNS_ONCE = ("Job", "Pod", "ReplicationDestination", "VolumeSnapshot")
-_ARGOCD_SECRET = "argocd.argoproj.io/secret-type"  # noqa: S105 (the name of a label)
 
 
 class Fate(NamedTuple):
@@ -47,7 +49,6 @@ class Fate(NamedTuple):
 
 
 _MOVES, _COPIED, _RECREATED = Fate("moves"), Fate("copied"), Fate("recreated")
-_UNUSED = "no app and no component uses them"
 
 
 class Fates:
@@ -59,6 +60,7 @@ class Fates:
         self.components = components_of(assignment, terms)
         self.origins = Origins(assignment, terms.tasks)
         self._named = named_in_copies(terms.tasks)
+        self._has_last_task = any(task.method == COPY_WHAT_ACTS_OUTSIDE for task in terms.tasks)
         self._component_of: dict[ObjectKey, Component] = {}
         for component in self.components:
             self._component_of |= dict.fromkeys(component.workloads, component)
@@ -68,14 +70,14 @@ class Fates:
         self.exceptions = Exceptions(assignment, terms, self.origins, self.components, self.candidates)
 
     def of(self, key: ObjectKey) -> Fate:
-        if key in self._named or (self.terms.has_copy_task and key in self._copied):
+        if key in self._named or (self.terms.has_copy_task and key in self._copied) or (self._has_last_task and key in self.last):
             return _COPIED
-        if key in self._copied:
+        if key in self._copied or key in self.last:
             return Fate("replaced", "Talos has its own") if key in self.terms.on_talos else Fate("", "no task copies them")
         if key.kind == "Namespace":
             return self._of_namespace(key)
-        if key in self.staying:
-            return Fate("stays", self.staying[key], self.staying[key] == OF_A_CARRIED_COMPONENT)
+        if reason := self.staying.get(key):  # Git may bring what the plan only keeps from acting twice
+            return Fate("stays", reason, reason == self.terms.not_copied.get(key.as_in_plans) and self.exceptions.could_act_twice(key))
         owner = self.assignment.index.top(key)
         of_owner = self.of(owner) if owner != key and self._settled[key] is _RECREATED else _RECREATED
         return of_owner if of_owner.way in ("stays", "replaced") else self._settled[key]
@@ -86,6 +88,11 @@ class Fates:
         return self._copied - self._named - self.later_revisions
 
     @cached_property
+    def last(self) -> set[ObjectKey]:
+        """The objects of the task `copy-what-acts-outside`."""
+        return self.with_needs(key for key, reason in self._reasons.items() if not reason and key not in self._copied) - self._copied - self._named
+
+    @cached_property
     def later_revisions(self) -> set[ObjectKey]:
         """The revisions of the Helm releases that Talos gets only in part. Helm would create the rest, such as a second Alertmanager."""
         in_part = {release for release, keys in self._by_release.items() if any(map(self._comes_later_or_never, keys))}
@@ -94,7 +101,16 @@ class Fates:
     @cached_property
     def staying(self) -> Mapping[ObjectKey, str]:
         """The owner's objects beside the platform that are not copied, each with the reason."""
-        return {key: reason for key, reason in self._reasons.items() if reason and key not in self._copied and key not in self._named}
+        arriving = self._copied | self._named | self.last
+        return {key: reason for key, reason in self._reasons.items() if reason and key not in arriving}
+
+    @cached_property
+    def _releases_of_talos(self) -> set[ObjectKey | None]:
+        """The Helm releases without workloads whose API groups Talos has from elsewhere. Two versions of one API must not be mixed."""
+        own = (manifest for manifest in self.terms.on_talos.list(DEFINITION) if MADE_BY not in ObjectMeta(manifest).annotations)
+        of_talos = {ObjectMeta(manifest).name.partition(".")[2] for manifest in own}
+        groups = grouped((self._release_of(key), key.name.partition(".")[2]) for key in self.assignment.index.of_kind(DEFINITION))
+        return {release for release, names in groups.items() if of_talos.issuperset(names)} - {None, *self._releases_with_workloads}
 
     def address_requests(self, key: ObjectKey) -> list[str]:
         """The fields that the copy of an object lacks for good."""
@@ -111,11 +127,9 @@ class Fates:
         """The fate of an object that is no candidate for the copy. The first question with an answer decides."""
         if key in self.assignment.index.made_by_migrate or key.name == cluster_role.NAME or journal_secrets.holds_a_copy(*key):
             return Fate("stays", "they belong to this migration")
-        if key.kind == "Namespace":
+        if key.kind == "Namespace" or (key == CUSTOM_DNS and self._by_the_plan(key) is None):  # CoreDNS mounts that one, but it is the owner's
             return None
-        questions = [self._by_the_plan, self._by_its_maker, self._by_its_kind, self._by_its_place]
-        if (key.kind, key.name) == ("AppProject", "default"):  # Argo CD would create one that permits everything as soon as it starts
-            questions = [self._by_the_plan, self._by_its_place]
+        questions = (self._by_the_plan, self._by_its_maker, self._by_its_kind, self._by_its_place)
         return next(filter(None, (question(key) for question in questions)), None)
 
     def _by_the_plan(self, key: ObjectKey) -> Fate | None:
@@ -131,37 +145,58 @@ class Fates:
 
     def _by_its_maker(self, key: ObjectKey) -> Fate | None:
         labels = ObjectMeta(self.assignment.objects[key]).labels
-        if key != CUSTOM_DNS and self.origins.is_of_the_cluster(key):
-            return Fate("replaced", "each cluster has its own", suits_git=is_kubernetes_group(group_and_kind(key.kind)[0]))
-        if SEALING_KEY in labels or labels.get(_ARGOCD_SECRET, "cluster") != "cluster":
+        if self.origins.is_of_the_cluster(key):
+            return Fate("replaced", "each cluster has its own", suits_git=not is_custom(key))
+        if SEALING_KEY in labels or labels.get(ARGOCD_SECRET, "cluster") != "cluster":
             return _COPIED  # by `seed-gitops-keys` and `copy-applications`
         return _RECREATED if self.origins.is_made_again(key) else None
 
     def _by_its_kind(self, key: ObjectKey) -> Fate | None:
-        if key.kind in (*_PARENTS, "AppProject") or group_and_kind(key.kind)[0] == "source.toolkit.fluxcd.io":
+        if key.kind in (K3S_CHART, "HelmChartConfig"):
+            return Fate("replaced", "Talos has no such kind, so Helm manages their releases", suits_git=False)
+        # Argo CD would create a project `default` that permits everything as soon as it starts.
+        if is_deployer(key) and (key.kind, key.name) != ("AppProject", "default"):
             return Fate("replaced", "the Talos directory in Git has them, unless `migrate git` names a reason")
-        if self._is_revision_of_nothing(key):
-            return Fate("stays", "their Helm release has no objects")
         if self.assignment.places[key].assignment == "unassigned" and self.assignment.is_essential(key):
             return Fate("", "they are in no app")
         return Fate("stays", "they have run already", suits_git=key.kind != "ReplicationDestination") if key.kind in _RUNS_ONCE else None
 
     def _by_its_place(self, key: ObjectKey) -> Fate | None:
         """The chart of Rook renders a StorageClass only with its pool, which Talos does not get."""
-        if key == CUSTOM_DNS:  # the CoreDNS of K3s mounts it, but it is the owner's
-            return None
         is_of_ceph = str(self.assignment.objects[key].get("provisioner")).endswith("csi.ceph.com")
         if self.origins.comes_with_a_chart(key) and not is_of_ceph:
             return Fate("replaced", "a task installs their chart", suits_git=False)
         if (component := self._uncopied_component_of(key)) is not None:
             return _of_component(component)
-        return self._of_unused(key) if key.kind in (CLAIM, "PersistentVolume") or not self._is_beside_platform(key) else None
+        if self._is_left_with_its_release(key):
+            return Fate("replaced", "Talos has the CRDs of their release from elsewhere", suits_git=False)
+        return self._by_its_release(key) if is_helm_revision(self.assignment.objects[key]) else self._by_its_use(key)
 
-    def _of_unused(self, key: ObjectKey) -> Fate:
-        """The copy of a workload brings its own PVCs along."""
-        if key.kind in (CLAIM, "PersistentVolume"):
-            return Fate("stays", "the data of the platform is not copied")
-        return Fate("stays", _UNUSED, suits_git=not is_unknown(key.kind))
+    def _by_its_release(self, revision: ObjectKey) -> Fate | None:
+        """A release without workloads is taken or left as a whole. K3s has the CRDs of Traefik in one."""
+        release = self._release_of(revision)
+        parts = [key for key in self.deployed_by(release) if not is_helm_revision(self.assignment.objects[key])]
+        fates = (self._by_its_place(key) for key in parts if key.kind == DEFINITION and release not in self._releases_with_workloads)
+        return next(filter(None, fates), None) if parts else Fate("stays", "their Helm release has no objects")
+
+    def _by_its_use(self, key: ObjectKey) -> Fate | None:
+        """The copy of a workload brings its own PVCs along. They are empty, so their backups would replace good ones."""
+        if key.kind in (CLAIM, "PersistentVolume", "ReplicationSource"):
+            return Fate("stays", "the data of the platform is not copied", suits_git=key.kind != "ReplicationSource")
+        if self.assignment.places[key].assignment != "unassigned":
+            return None
+        if key in self._of_unassigned_workloads:
+            return Fate("stays", "their workload is in no app", suits_git=not is_unknown(key.kind))
+        return Fate("stays", "they select no workload") if key.kind == "Service" and value_at(self.assignment.objects[key], "spec.selector") else None
+
+    def _is_left_with_its_release(self, key: ObjectKey) -> bool:
+        """Whether an object is part of a release of CRDs that Talos has. A CRD that it lacks is copied if K3s has objects of its kind."""
+        if self._release_of(key) not in self._releases_of_talos:
+            return False
+        if key.kind != DEFINITION:
+            return key.kind.startswith("ValidatingAdmissionPolicy")
+        kinds = (kind_of(other.kind) for other in self.assignment.index.keys if is_custom(other))
+        return key in self.terms.on_talos or not any(key.name == f"{kind.resource}.{kind.group}" for kind in kinds)
 
     def _of_namespace(self, key: ObjectKey) -> Fate:
         if self.assignment.places[key].apps:
@@ -170,15 +205,6 @@ class Fates:
             return Fate("replaced", "each cluster has its own")
         has_copies = any(other.namespace == key.name for other in (*self._copied, *self._named))
         return _COPIED if has_copies else self._settled.get(key, Fate("stays", "nothing in them is copied"))
-
-    def _is_revision_of_nothing(self, key: ObjectKey) -> bool:
-        objects = self.assignment.objects
-        return is_helm_revision(objects[key]) and all(is_helm_revision(objects[other]) for other in self.deployed_by(self._release_of(key)))
-
-    def _is_beside_platform(self, key: ObjectKey) -> bool:
-        if self.assignment.places[key].assignment != "unassigned":
-            return True
-        return key.kind == "Certificate" or key.namespace in self._namespaces or self._release_of(key) not in (None, *self._releases_with_workloads)
 
     def _uncopied_component_of(self, key: ObjectKey) -> Component | None:
         """The component that Talos has in another way, or not at all, and of which an object is a part."""
@@ -190,10 +216,10 @@ class Fates:
             return self._uncopied_component_with(products, only_of_talos=is_needed)
         if key in self._parts_of_copies:
             return None
-        workloads = self.origins.workloads_of_its_chart(self._as_part_of_its_release(key))
-        if workloads and all(map(self._is_of_an_uncopied_component, workloads)):
+        workloads = self.origins.workloads_of_its_chart(key)
+        if workloads and all(one in self._component_of and self._component_of[one].way is not Way.COPIED for one in workloads):
             component = self._component_of[workloads[0]]
-            return None if component.way is Way.OWN and _is_setting_in_any_chart(key) else component
+            return None if component.way is Way.OWN and is_setting_in_any_chart(key) else component
         return None if workloads and self._release_of(key) else self._uncopied_parts.get(key)
 
     def _uncopied_component_with(self, products: Sequence[Product], *, only_of_talos: bool = False) -> Component | None:
@@ -203,19 +229,10 @@ class Fates:
             return None
         return next((component for component in having if component.way is Way.OWN or not only_of_talos), None)
 
-    def _is_of_an_uncopied_component(self, workload: ObjectKey) -> bool:
-        return workload in self._component_of and self._component_of[workload].way is not Way.COPIED
-
-    def _as_part_of_its_release(self, key: ObjectKey) -> ObjectKey:
-        """K3s has the CRDs of Traefik in a release of their own, whose revisions are useless without these."""
-        if not is_helm_revision(self.assignment.objects[key]) or (release := self._release_of(key)) in self._releases_with_workloads:
-            return key
-        definitions = (other for other in self._by_release.get(release, ()) if other.kind == DEFINITION)
-        components = (component for other in definitions if (component := self._uncopied_component_of(other)))
-        return next((component.workloads[0] for component in components), key)
-
     def _comes_later_or_never(self, key: ObjectKey) -> bool:
-        return key.kind in _PARENTS or (key not in self._copied and key not in self._named and self.of(key).way in ("moves", "stays"))
+        if key in self._copied or key in self._named or "helm.sh/hook" in ObjectMeta(self.assignment.objects[key]).annotations:
+            return False
+        return key.kind in _PARENTS or key in self.last or self.of(key).way in ("moves", "stays")
 
     # ---- what the copied objects need ----
 
@@ -226,7 +243,7 @@ class Fates:
     @cached_property
     def _copied(self) -> set[ObjectKey]:
         """Without its Secret, a Certificate would be issued again, and an ExternalSecret would generate new values."""
-        wanted = self.with_needs(key for key, reason in self._reasons.items() if not reason)
+        wanted = self.with_needs(key for key, reason in self._reasons.items() if not (reason or self.exceptions.could_act_twice(key)))
         made = (key for key in self.assignment.index.of_kind("Secret") if not wanted.isdisjoint(self._makers_of(key)))
         wanted |= self.with_needs(made) | self._originals_of_mirrors()
         return wanted.union(filter(None, map(self.assignment.external.endpoints_of, wanted)))
@@ -252,6 +269,7 @@ class Fates:
 
     def _needs_of(self, key: ObjectKey) -> Iterator[ObjectKey]:
         yield from self.assignment.companions_of(key)
+        yield from (child for child in self.assignment.index.children.get(key, ()) if self._may_hold_a_key(child))
         secrets = self.assignment.index.of_kind("Secret")
         manifest = self.assignment.objects[key]
         spec = manifest.get("spec") or manifest.get("parameters")
@@ -264,18 +282,24 @@ class Fates:
             yield from (secret for secret in secrets if secret.namespace == store and not is_helm_revision(self.assignment.objects[secret]))
 
     def _is_copied_with(self, key: ObjectKey, user: ObjectKey) -> bool:
-        """A route needs its Middleware also if that belongs to an app. A controller would not update the copy of a Secret that it owns."""
+        """A route needs its Middleware also if that belongs to an app."""
         index = self.assignment.index
         if self.origins.is_of_the_cluster(key) or self.origins.comes_with_a_chart(key):
             return False
         if key in index.owners and index.owners[key] not in self._makers_of(key):
-            return False
+            return self._may_hold_a_key(key)
         if key.kind == CLAIM:
             return user in index.workloads and not self.assignment.places[key].apps and _is_mounted_by_name(key, user, self.assignment)
         if key.kind == "PersistentVolume":
             return self._is_root_of_a_provisioner(key, user)
-        is_setting = not is_kubernetes_group(group_and_kind(key.kind)[0]) and short_kind(key) in (*_MAKERS, "Middleware", "TLSOption")
+        is_setting = is_custom(key) and short_kind(key) in (*_MAKERS, "Middleware", "TLSOption")
         return key.kind in _NEEDED or key.kind.endswith(_GENERATORS) or (is_setting and not self.exceptions.reason_for(key))
+
+    def _may_hold_a_key(self, key: ObjectKey) -> bool:
+        """Whether an owned object can have what an unknown operator has generated once. What a Pod or a Job owns ends with it."""
+        index = self.assignment.index
+        is_lasting = key.kind in ("Secret", "ConfigMap") and index.owners[key].kind not in ("Pod", "Job", "ReplicaSet")
+        return is_lasting and not products_of(index.top(key)) and not is_state(key, self.assignment)
 
     def _is_root_of_a_provisioner(self, volume: ObjectKey, claim: ObjectKey) -> bool:
         """The provisioners of both clusters make their directories in one NFS export."""
@@ -301,9 +325,8 @@ class Fates:
         return {name: set(app.created) for name, app in self.assignment.apps.items()}
 
     @cached_property
-    def _namespaces(self) -> set[str]:
-        keys = (*self._component_of, *self.assignment.index.of_kind(GATEWAY))
-        return {key.namespace for key in keys if not is_common_namespace(key.namespace)}
+    def _of_unassigned_workloads(self) -> set[ObjectKey]:
+        return self.origins.reached(self.assignment.unaccounted())
 
     @cached_property
     def _parts_of_copies(self) -> set[ObjectKey]:
@@ -334,10 +357,9 @@ def _of_component(component: Component) -> Fate:
     return fates[component.way]._replace(suits_git=False)
 
 
-def _is_setting_in_any_chart(key: ObjectKey) -> bool:
+def is_setting_in_any_chart(key: ObjectKey) -> bool:
     """If Talos has the component from another chart, that lacks these. It has monitors and routes of its own."""
-    group = group_and_kind(key.kind)[0]
-    return not is_kubernetes_group(group) and group != "monitoring.coreos.com" and key.kind not in ROUTE_KINDS
+    return is_custom(key) and group_and_kind(key.kind)[0] != "monitoring.coreos.com" and key.kind not in ROUTE_KINDS
 
 
 def _is_mounted_by_name(claim: ObjectKey, workload: ObjectKey, assignment: Assignment) -> bool:

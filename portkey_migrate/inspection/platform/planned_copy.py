@@ -13,7 +13,8 @@ from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.platform.components import Terms
-from portkey_migrate.inspection.platform.fates import Fates, named_in_copies
+from portkey_migrate.inspection.platform.fates import DEFINITION, Fates, named_in_copies
+from portkey_migrate.systems.kube import kube_of
 
 
 def has_copy_task(tasks: Iterable[Task]) -> bool:
@@ -41,8 +42,11 @@ def read_fates(context: Context) -> Fates:
     """The fates under the plan of a context. They are kept until the context is refreshed."""
 
     def read() -> Fates:
-        lists = (readable(context, "target", kind) or () for kind in (*OWNERS, "StorageClass") if context.has_target)
-        return Fates(read_assignment(context), terms_of(context.plan, ClusterObjects.from_manifests(chain.from_iterable(lists))))
+        assignment = read_assignment(context)
+        lists = [readable(context, "target", kind) or () for kind in (*OWNERS, "StorageClass") if context.has_target]
+        if lists and any(map(assignment.deployers.release_of, assignment.index.of_kind(DEFINITION))):
+            lists.append(kube_of(context, "target").definitions())
+        return Fates(assignment, terms_of(context.plan, ClusterObjects.from_manifests(chain.from_iterable(lists))))
 
     return context.remembered("fates", read)
 

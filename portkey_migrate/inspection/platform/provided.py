@@ -3,7 +3,7 @@
 Only a look at the whole plan counts on them, through `Context.tasks_ahead`. A move has none, so it is blocked by whatever is still missing.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from itertools import chain
 
 from portkey_migrate.core.cluster.context import Context
@@ -15,8 +15,8 @@ from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.known_products import of_driver, products_of_kind
 from portkey_migrate.core.model.results import CheckResult, block, skip
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
+from portkey_migrate.inspection.platform.components import installs
 from portkey_migrate.inspection.platform.planned_copy import with_copies
-from portkey_migrate.systems import helm
 
 _ON_K3S = ("prepared", "quiesced", EXPORTED)  # the states of an app before it needs Talos, if everything moves at once
 
@@ -58,7 +58,7 @@ def task_for_kind(tasks: Sequence[Task], name: str) -> str:
     group, kind = group_and_kind(name)
     words = _words_of(f"{kind}.{group}")
     copying = (task.name for task in tasks if _copies_definition(task, group, kind))
-    return next(copying, "") or next((task.name for task in tasks if provides(task, words)), "")
+    return next(copying, "") or next((task.name for task in tasks if installs(task, *words)), "")
 
 
 def _copies_definition(task: Task, group: str, kind: str) -> bool:
@@ -69,16 +69,10 @@ def _copies_definition(task: Task, group: str, kind: str) -> bool:
     return bool(copied) if task.method == COPY_PLATFORM else any(stem + ending in copied for ending in ("", "s", "es", "ys", "ies"))
 
 
-def provides(task: Task, words: Collection[str]) -> bool:
-    """Whether a task is named `install-WORD`, or installs a chart with exactly such a name. `install-traefik-forward-auth` provides no Traefik."""
-    charts = (installation.repository_and_chart[1] for installation in helm.installations(task.commands.run))
-    return any(task.name in (f"install-{word}", f"carry-{word}") for word in words) or any(chart in words for chart in charts)
-
-
 def task_for_product(tasks: Sequence[Task], name: str) -> str:
     """`name`: of a group or a driver. The name of a copied workload counts too, so the result may only postpone a check."""
     words = _words_of(name)
-    return next((task.name for task in tasks if provides(task, words) or _copies_product(task, name, words)), "")
+    return next((task.name for task in tasks if installs(task, *words) or _copies_product(task, name, words)), "")
 
 
 def _words_of(name: str) -> list[str]:
@@ -108,7 +102,7 @@ def task_for_class(context: Context, kind: str, name: str) -> str:
 
 def task_for_pool(tasks: Sequence[Task]) -> str:
     """The task that gives Talos addresses for its Services."""
-    with_pool = (task for task in tasks if provides(task, ["metallb"]) or "ciliumloadbalancerippool" in str(task.commands.done))
+    with_pool = (task for task in tasks if installs(task, "metallb") or "ciliumloadbalancerippool" in str(task.commands.done))
     return next((task.name for task in with_pool), "")
 
 

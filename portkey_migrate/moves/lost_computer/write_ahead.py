@@ -16,7 +16,7 @@ from portkey_migrate.core.cluster.names import has_annotations, key_prefix
 from portkey_migrate.core.errors import MigrateError, Refused, Unreachable
 from portkey_migrate.core.events import Event
 from portkey_migrate.core.model import Change, Observation, Ref, matches, unflatten
-from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM
+from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM, COPY_WHAT_ACTS_OUTSIDE
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.forecasts import Expected, Forecast
@@ -28,7 +28,7 @@ from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.systems.helm import merged
 
 #: These tasks have a step for each of hundreds of objects. Their results stay in a rollback, and name the transition that has written them.
-COPYING_TASKS = (COPY_PLATFORM, COPY_HELM_RELEASES)
+COPYING_TASKS = (COPY_PLATFORM, COPY_HELM_RELEASES, COPY_WHAT_ACTS_OUTSIDE)
 
 # ---- the forecast ----
 # It only reads, while the objects still have their original values.

@@ -7,7 +7,6 @@ from typing import Any
 from portkey_migrate.apps.after_start.check import plan_lines
 from portkey_migrate.apps.after_start.vault import sealed_servers
 from portkey_migrate.apps.objects.choice import proposed_kinds
-from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import API_VERSION, Selector, value_at
 from portkey_migrate.core.model.known_products import PRODUCTS
@@ -104,7 +103,7 @@ def migration(home: Home) -> str:
         ]
     lines += [*_node_names(home), *relocations.decision_lines(home), *_components(home), *_leave_behind(home), *_not_copied(home)]
     without_app = unaccounted(home, ingress.data_with_copied_certificates(home))
-    missing = [*without_app, *left_out(home, carried_settings(copied.planned_tasks(home))), *doubts.of_platform(home)]
+    missing = [*without_app, *left_out(home, copied.arriving(home)), *doubts.of_platform(home)]
     missing += [*ingress.doubts(home), *schematics.doubts(home), *machine_patches.doubts(home)]
     if missing:
         lines += ["", "# `migrate lint` shows each of these lines until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]

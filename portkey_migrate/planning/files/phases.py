@@ -117,6 +117,7 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> li
         *each(""),
         *installs.tasks_after_apps(home),
         *gitops.tasks_after_apps(home),
+        Item({"task": "nothing-is-forgotten", "done": "everything-is-assigned"}, "compares Talos with the export of K3s"),
     ]
     return [
         Phase("ready", "The users know about the downtime", list(_preparation(home))),
@@ -208,10 +209,12 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
         warning = f"Converting {machines[-1]} decommissions K3s. After that, an app can be rolled back only if the K3s disk was kept."
         question = f"{warning} Does each app work on Talos?"
         yield Item({"task": "k3s-may-end", "ask": question})
+        yield from installs.tasks_before_k3s_ends(home)
         yield from _joined(machines)
         return
     # No conversion of the last server runs this check here, because the operator switches K3s off.
     yield Item({"task": "nothing-is-forgotten", "done": "everything-is-assigned"}, "blocks while a workload, PVC or route would be lost with K3s")
+    yield from installs.tasks_before_k3s_ends(home)
     names = ", ".join(machine.name for machine in home.machines)
     yield Item({"task": "k3s-may-end", "ask": f"Does each app work on Talos? Then run `migrate finish`, and switch off K3s ({names})."})
 

@@ -6,7 +6,7 @@ from portkey_migrate.core.errors import Refused, Usage
 from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.platform.installs import Item
+from portkey_migrate.planning.platform.installs import Item, tasks_before_k3s_ends
 
 _ON_OTHER_MACHINES = Hint("migrate init --target-context NAME", "when Talos runs on another machine")
 _NOT_IN_AN_EVENING = (
@@ -54,6 +54,7 @@ def end_of_k3s(home: Home, machines: Sequence[str]) -> Iterator[Item]:
     if machines:
         question = f"After you convert {listed(machines)}, an app can be rolled back only if the K3s disks were kept. Does each app work on Talos?"
         yield Item({"task": "k3s-may-end", "ask": question})
+    yield from tasks_before_k3s_ends(home)
     yield from (Item({"node": name, "to": "joined"}) for name in machines)
     names = ", ".join(home.retired)
     question = f"Are you sure that nothing (such as a share or a DNS record) needs {names}? Then run `migrate finish`, and switch off {names}."

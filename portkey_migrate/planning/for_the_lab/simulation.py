@@ -23,7 +23,7 @@ from portkey_migrate.planning.k3s.products import component_of
 
 _SEED_THE_PLATFORM = (
     *("seed-global-secrets", "seed-ceph-access", "copy-traefik-certificates", "services-are-in-their-networks"),
-    *("platform-fits-talos", "copy-platform", "copy-helm-releases"),
+    *("platform-fits-talos", "copy-platform", "copy-helm-releases", "copy-what-acts-outside"),
 )
 _INGRESSES = ("traefik", "ingress-nginx")
 _INSTALL_WHAT_THE_LAB_HAS = tuple(f"install-{product}" for product in ("metallb", LOCAL_PATH))

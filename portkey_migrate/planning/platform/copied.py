@@ -9,13 +9,12 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Task, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
-from portkey_migrate.core.model.tasks import COPY_PLATFORM
+from portkey_migrate.core.model.tasks import COPY_PLATFORM, COPY_WHAT_ACTS_OUTSIDE
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.routes import OF_TRAEFIK, ROUTE_KINDS
 from portkey_migrate.inspection.objects.address_requests import requests_of
 from portkey_migrate.inspection.platform.components import Component, Terms, Way, components_of, product_names
-from portkey_migrate.inspection.platform.exceptions import OF_A_CARRIED_COMPONENT
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS, Fates
 from portkey_migrate.planning.home import Home, once_per_home
 from portkey_migrate.planning.platform import charts
@@ -29,7 +28,8 @@ def fates(home: Home) -> Fates:
     """The fates if the owner carries each component."""
     cilium = [Task("install-cilium", "run")] if home.converts_machines else []
     installed = {app.name for app in home.apps if app.installed}
-    terms = Terms([*cilium, *charts.planned_tasks(home)], installed_apps=installed, on_talos=home.on_talos.cluster, moves_at_once=home.all_at_once)
+    tasks = [*cilium, *charts.planned_tasks(home), Task(COPY_WHAT_ACTS_OUTSIDE, COPY_WHAT_ACTS_OUTSIDE)]
+    terms = Terms(tasks, installed_apps=installed, on_talos=home.on_talos.cluster, moves_at_once=home.all_at_once)
     terms = replace(terms, left=[*left_by_init(home, terms)])
     first = Fates(home.assignment, terms)
     reasons = {key.as_in_plans: reason for key in first.candidates if (reason := _reason_against(key, first, home))}
@@ -72,16 +72,21 @@ def planned_tasks(home: Home) -> list[Task]:
     return [*charts.planned_tasks(home), *copy]
 
 
+def arriving(home: Home) -> set[ObjectKey]:
+    """The objects of no app that Talos has or gets."""
+    found = fates(home)
+    return {key for key in home.assignment.keys("unassigned") if found.of(key).way in ("copied", "recreated", "replaced")}
+
+
 def not_copied(home: Home) -> dict[str, list[str]]:
     """The names of the owner's objects beside the platform that stay on K3s, by the reason."""
     return grouped((reason, key.as_in_plans) for key, reason in fates(home).staying.items() if key not in home.on_talos.cluster)
 
 
 def about_staying_objects(home: Home) -> Iterator[str]:
-    """One sentence for each reason, and a second one if the owner can still bring the objects."""
+    """One sentence for each reason."""
     for reason, names in not_copied(home).items():
-        remedy = " GitOps creates those that it deploys. Apply the others to Talos once K3s is off." if reason == OF_A_CARRIED_COMPONENT else ""
-        yield f"Left behind, because {reason}: {listed(names, 8)}.{remedy}"
+        yield f"Left behind, because {reason}: {listed(names, 8)}."
 
 
 def _reason_against(key: ObjectKey, found: Fates, home: Home) -> str:

@@ -9,7 +9,7 @@ from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.workloads import BUILT_IN
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM, COPY_TRAEFIK_CERTIFICATES
+from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM, COPY_TRAEFIK_CERTIFICATES, COPY_WHAT_ACTS_OUTSIDE
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta, short_kind
@@ -124,6 +124,12 @@ def tasks_after_dns(home: Home) -> Iterator[Item]:
 def tasks_after_apps(home: Home) -> Iterator[Item]:
     if copied.has_task(home) and copied.fates(home).later_revisions:
         yield Item({"task": COPY_HELM_RELEASES}, "runs only now, because a `helm upgrade` creates what a release lacks")
+
+
+def tasks_before_k3s_ends(home: Home) -> Iterator[Item]:
+    if last := sorted(copied.fates(home).last.difference(home.on_talos.cluster)):
+        kinds = listed([*dict.fromkeys(short_kind(key) for key in last if key.kind not in ("Secret", "ConfigMap"))] or ["Secret"])
+        yield Item({"task": COPY_WHAT_ACTS_OUTSIDE}, f"runs only now, because both clusters act on each {kinds}")
 
 
 def _forwards_all_names_to_an_app(home: Home) -> bool:

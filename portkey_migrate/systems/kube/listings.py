@@ -1,5 +1,6 @@
 """Lists all objects of a cluster, with one paged LIST for each kind."""
 
+import base64
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
@@ -30,6 +31,8 @@ DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})
 LISTED_OWNERS = frozenset({"Deployment", "ReplicaSet", "Pod", "Service"})
 _DEFINITION = "CustomResourceDefinition"
 _CONVERTER = "conversion.webhook.clientConfig.service"
+#: A field of a listed Secret of K3s that has only certificates and their keys.
+IS_CERTIFICATE = "isCertificate"
 _PAGE_SIZE = "500"
 _CONNECTIONS = 3  # for the lists of all kinds. Each holds a page in the memory of the API server, which can be a small board
 
@@ -91,13 +94,25 @@ def list_everything(
     return listing
 
 
+def list_metadata(kube: Reader, name: str) -> list[Manifest]:
+    """The objects of one kind, without their content. There are none if our role may not list them."""
+    kind = kube.catalog.remembered(name)
+    try:
+        return [reduced(kind, item) for item in _pages(kube, kind, METADATA)]
+    except Unreachable as error:
+        if error.status != HTTPStatus.FORBIDDEN:
+            raise
+        return []
+
+
 def add_mentions(kube: Reader, listing: Listing) -> None:
     """Gives the Secrets of a listing what their values mention. This is one more LIST, which leaves out the large Secrets of Helm."""
     if not listing.objects.get("Secret"):
         return
     mentions = Mentions(listing.objects)
     secrets = _pages(kube, kube.catalog.remembered("Secret"), "application/json", NOT_LISTED["Secret"])
-    found = {_place(secret): {MENTIONS: mentioned} for secret in secrets if (mentioned := mentions.of(secret))}
+    derived = ((secret, {MENTIONS: mentions.of(secret), IS_CERTIFICATE: _is_certificate(secret)}) for secret in secrets)
+    found = {_place(secret): {field: value for field, value in fields.items() if value} for secret, fields in derived}
     listing.objects["Secret"] = [{**secret, **found.get(_place(secret), {})} for secret in listing.objects["Secret"]]
 
 
@@ -114,6 +129,11 @@ def _has_conversion_webhook(definition: Manifest) -> bool:
     """The managed fields of an object are a part of its metadata, and show which fields it has."""
     entries = definition["metadata"].get("managedFields") or ()
     return any(value_at(entry, "fieldsV1.f:spec.f:conversion.f:webhook") is not None for entry in entries)
+
+
+def _is_certificate(secret: Manifest) -> bool:
+    values = [base64.b64decode(value or "") for value in (secret.get("data") or {}).values()]
+    return any(b"-----BEGIN CERTIFICATE" in value for value in values) and all(value.startswith(b"-----BEGIN ") for value in values if value)
 
 
 def _place(manifest: Manifest) -> tuple[str, str]:

@@ -23,6 +23,7 @@ from portkey_migrate.systems.kube.listings import (
     add_conversions,
     add_mentions,
     list_everything,
+    list_metadata,
     one_by_one,
     reduced,
 )
@@ -271,6 +272,10 @@ class KubeQuestions(Reader):
             "objects": [manifest for manifests in listing.objects.values() for manifest in manifests],
             "unread": listing.unread,
         }
+
+    def definitions(self) -> Sequence[Mapping[str, Any]]:
+        """The metadata of all CRDs. Their schemas can have megabytes."""
+        return list_metadata(self, "CustomResourceDefinition")
 
     def kinds(self) -> dict[str, Kind]:
         """The namespaced kinds that can be created and listed, by resource, such as `deployments.apps`."""

@@ -116,7 +116,7 @@ class Kustomizations:
         self._taken_over = {name for name, keys in of_installed.items() if keys and self.overrides.keys() >= set(keys)}
         self.carried = carried_settings(tasks) | self.overrides.keys()
         if fates is not None:  # such as the Schedules of a Velero that the owner carries
-            self.carried |= {key for key in fates.staying if fates.of(key).suits_git}
+            self.carried |= fates.last | {key for key in fates.staying if fates.of(key).suits_git}
         self.assignment, self._installed, self.of_talos = assignment, installed, of_talos
         self.by_key = {key: OnTalos(key, assignment.objects[key], self) for key in assignment.index.of_kind(KUSTOMIZATION)}
 

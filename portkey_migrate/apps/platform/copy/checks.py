@@ -1,6 +1,6 @@
 """What can be known about the copy of the platform before it runs, and the comparison of both clusters before K3s ends."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from posixpath import normpath
 
@@ -26,14 +26,14 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.text import count, listed
-from portkey_migrate.inspection.assignment.field_managers import managers_of
-from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, read_cluster, short_kind
+from portkey_migrate.inspection.assignment.field_managers import creators_of, kubectl_creators, managers_of
+from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, Object, ObjectMeta, read_cluster, short_kind
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE
 from portkey_migrate.inspection.nodes.talos_nodes import patch_lines
 from portkey_migrate.inspection.platform.components import Way
 from portkey_migrate.inspection.platform.fates import DEFINITION, Fates
-from portkey_migrate.inspection.platform.origins import is_helm_revision, is_tool_of_people
+from portkey_migrate.inspection.platform.origins import is_helm_revision
 from portkey_migrate.inspection.platform.planned_copy import has_copy_task, is_platform_copied, read_fates
 from portkey_migrate.inspection.workloads.images import imported_images
 from portkey_migrate.systems.helm import installations, release_in
@@ -59,7 +59,7 @@ def platform_can_be_copied(context: Context) -> CheckResult:
     for key in workloads if not is_platform_copied(context) or context.subject == _SUBJECT else ():
         results += [*_directories(key, fates, context), *_nodes(key, fates, context), *_volumes(key, fates, context), *_images(key, context)]
     if context.subject == _SUBJECT and context.clusters_run_together and may_repeat(context):
-        results += _conflicts(fates, context)
+        results += conflicts(fates, read_cluster(context, "target"), context)
     copied = [component for component in fates.components if component.way is Way.COPIED]
     result = worst_of(results, ok(f"{count(len(copied), 'component')} and {count(len(fates.to_copy), 'object')} can be copied"))
     return result.changed(values={**result.values, "cluster": "source"})
@@ -129,15 +129,17 @@ def _permissions(fates: Fates, context: Context) -> Iterator[CheckResult]:
             yield block(f"`migrate` may not create {listed(denied)} on Talos", "run this task with an administrator's kubeconfig for both clusters")
 
 
-def _conflicts(fates: Fates, context: Context) -> Iterator[CheckResult]:
-    """The copy leaves out what Talos has, so a component would start with that. Each cluster has its own CRDs, volumes and Helm history."""
-    on_talos = read_cluster(context, "target")
-    copies = read_records(context).copies
-    present = (key for key in sorted(fates.to_copy) if key in on_talos and key not in copies and key.kind not in _OWN_KINDS)
-    differing = {key: fields for key in present if _is_from_the_owner(on_talos[key], context) and (fields := lacking_fields(key, context))}
+def conflicts(fates: Fates, on_talos: ClusterObjects, context: Context) -> Iterator[CheckResult]:
+    """The objects that Talos had already, with other values. Each cluster has its own CRDs, volumes and Helm history."""
+    records = read_records(context)
+    recorded = {*records.copies, *records.changed_on_k3s}
+    present = [key for key in sorted(fates.to_copy | fates.last) if key in on_talos and key not in recorded and key.kind not in _OWN_KINDS]
+    of_components = _kept_by_components_of_talos(fates) if present else set()
+    compared = (key for key in present if key not in of_components and not _is_up_to_talos(on_talos[key], context))
+    differing = {key: fields for key in compared if (fields := lacking_fields(key, context))}
     if not differing:
         return
-    names = _names([*differing])
+    names = names_of([*differing])
     fix = [
         Fix(f"delete {name} on Talos, so that it is copied, or give it the same {listed(fields)} as on K3s")
         for name, fields in zip(names, differing.values(), strict=True)
@@ -146,14 +148,21 @@ def _conflicts(fates: Fates, context: Context) -> Iterator[CheckResult]:
     yield report(context, "settings", names, what, fix, subject=subject_of_the_platform(context.plan))
 
 
-def _is_from_the_owner(manifest: Object, context: Context) -> bool:
-    """Whether neither a controller, nor Talos itself, nor a task of the plan has created an object of Talos."""
+def _is_up_to_talos(manifest: Object, context: Context) -> bool:
+    """Whether an object of Talos has an owner, or comes from Talos itself or from a task of the plan."""
     metadata = ObjectMeta(manifest)
-    managers = managers_of(manifest)
     planned = {found.key for task in context.plan.tasks.values() for found in installations(task.commands.run)}
     if MADE_BY in metadata.annotations or is_helm_revision(manifest) or release_in(metadata.annotations) in planned:
-        return False
-    return "ownerReferences" not in manifest["metadata"] and (not managers or any(map(is_tool_of_people, managers)))
+        return True
+    return "ownerReferences" in manifest["metadata"] or (bool(managers_of(manifest)) and not creators_of(manifest))
+
+
+def _kept_by_components_of_talos(fates: Fates) -> set[ObjectKey]:
+    """The Secrets and ConfigMaps beside a component that Talos has already, if no copy needs them. Such is the certificate of its webhook."""
+    namespaces = {key.namespace for component in fates.components if component.way is Way.OWN for key in component.workloads}
+    beside = {key for key in fates.to_copy if key.kind in ("Secret", "ConfigMap") and key.namespace in namespaces - {"kube-system"}}
+    made = {key for key in beside if not (kubectl_creators(fates.assignment.objects[key]) or fates.assignment.deployers.of(key))}
+    return made - fates.with_needs(fates.to_copy - made)
 
 
 def _problem(key: ObjectKey, what: str, fix: Fixes, context: Context) -> CheckResult:
@@ -215,9 +224,9 @@ def platform_copy_is_current(context: Context) -> CheckResult:
     fates = read_fates(context)
     records = read_records(context)
     if pending := pending_objects(fates, records, context):
-        return block(f"since the platform was copied, K3s has gained {listed(_names(pending))}", REPEAT, cluster="both")
+        return block(f"since the platform was copied, K3s has gained {listed(names_of(pending))}", REPEAT, cluster="both")
     if unfinished := [*unfinished_copies(fates, records, context)]:
-        return block(f"the copy of {listed(_names(unfinished))} was interrupted", REPEAT, cluster="both")
+        return block(f"the copy of {listed(names_of(unfinished))} was interrupted", REPEAT, cluster="both")
     return ok("Talos has the same platform as K3s", cluster="both")
 
 
@@ -232,18 +241,18 @@ def changes_since_the_copy(context: Context) -> Iterator[CheckResult]:
     drifts = grouped((drift, key) for key, drift in found.items())
     subject = subject_of_the_platform(context.plan)
     for name, keys in grouped((tasks[key].name if key in tasks else "", key) for key in drifts.get(Drift.OUTDATED, ())).items():
-        what = f"since {f'task {name} ran' if name else 'the platform was copied'}, K3s has changed {listed(_names(keys))}"
-        yield report(context, "settings", _names(keys), what, [repetition_of(tasks[keys[0]])] if name else how_to_repeat(context), subject=subject)
+        what = f"since {f'task {name} ran' if name else 'the platform was copied'}, K3s has changed {listed(names_of(keys))}"
+        yield report(context, "settings", names_of(keys), what, [repetition_of(tasks[keys[0]])] if name else how_to_repeat(context), subject=subject)
     if conflicts := drifts.get(Drift.CONFLICT, ()):
-        differing = _names(conflicts)
+        differing = names_of(conflicts)
         what = f"K3s has changed {listed(differing)}, and `migrate` does not replace the copy on Talos"
         yield report(context, "settings", differing, what, [fix for key in conflicts for fix in _make_equal(key, context)], subject=subject)
     deleted = _deleted_on_k3s(records, context)
     if granting := sorted(key for key in deleted if key.kind in _GRANTING):
-        what = f"Talos still grants access through {listed(_names(granting))}, which K3s no longer has"
+        what = f"Talos still grants access through {listed(names_of(granting))}, which K3s no longer has"
         deletions = (KUBECTL.line(context, "target", key.namespace, "delete", key.kind.lower(), key.name) for key in granting)
-        yield report(context, "settings", _names(granting), what, [Fix(to_copy=line) for line in deletions], subject=subject)
-    if left_over := _names([key for key in deleted if key.kind not in _GRANTING]):
+        yield report(context, "settings", names_of(granting), what, [Fix(to_copy=line) for line in deletions], subject=subject)
+    if left_over := names_of([key for key in deleted if key.kind not in _GRANTING]):
         yield warn(f"since the platform was copied, K3s has lost {listed(left_over)}", "no upgrade removes the copies, so delete them on Talos")
 
 
@@ -252,7 +261,7 @@ def _make_equal(key: ObjectKey, context: Context) -> list[Fix]:
         original, copy = (context.get(key.ref(side)).object or {} for side in CLUSTERS)
         if differing_keys(original, copy):
             return [*make_equal(original, copy, context)]
-    return [Fix(f"change or replace {_names([key])[0]} on Talos, so that it has the same {listed(differing_fields(key, context))} as on K3s")]
+    return [Fix(f"change or replace {names_of([key])[0]} on Talos, so that it has the same {listed(differing_fields(key, context))} as on K3s")]
 
 
 def _deleted_on_k3s(records: Records, context: Context) -> list[ObjectKey]:
@@ -265,5 +274,5 @@ def _deleted_on_k3s(records: Records, context: Context) -> list[ObjectKey]:
     return [key for key in gone if records.copies[key].step == COPY_STEP and key in on_talos and not is_helm_revision(on_talos[key])]
 
 
-def _names(keys: Sequence[ObjectKey] | set[ObjectKey]) -> list[str]:
+def names_of(keys: Iterable[ObjectKey]) -> list[str]:
     return [key._replace(kind=short_kind(key)).as_in_plans for key in sorted(keys)]

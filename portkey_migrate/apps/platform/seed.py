@@ -1,4 +1,4 @@
-"""Copies Secrets and settings of the platform to the target, before the components that would otherwise generate new ones."""
+"""What the `seed-*` tasks and `copies` select. Talos gets these objects before the components that would otherwise generate new ones."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
@@ -196,21 +196,32 @@ _SELECTIONS: Mapping[str, Callable[[Context], _Found]] = {
 }
 
 
-# ---- tasks that copy and compare Secrets ----
+# ---- the recipe ----
 
 
-def seed_items(task: Task, copies: CopiedObjects | None) -> Recipe:
-    if not isinstance(copies, CopiedObjects):  # to read the recipe without asking a cluster
-        copies = CopiedObjects(("Secret/a/b", "ConfigMap/a/b"))
-    keys = [ObjectKey.parse(name) for name in copies.objects]
-    steps = (SeedSecret(namespace, name) if kind == "Secret" else SeedConfigMap(namespace, name) for kind, namespace, name in keys)
-    restart = [ReadSealingKeys()] if task.method == GITOPS_KEYS else []
-    return {"done": [*map(MakeNamespace, sorted({key.namespace for key in keys})), *steps, *_return_fields(keys), *restart]}
+def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
+    """Without `found`, typical objects stand for a selection, so that the recipe can be read without asking a cluster."""
+    selected = found.objects if found is not None else ("Secret/a/b", "ConfigMap/a/b")
+    keys = [*map(ObjectKey.parse, selected if task.method in _SELECTIONS else task.copies)]
+    namespaces = sorted({key.namespace for key in keys} - {""})
+    with_generators = {key.namespace for key in keys if key.kind == EXTERNAL_SECRET}
+    return {
+        "done": [
+            *map(MakeNamespace, namespaces),
+            *(_copy_step(key, task) for key in keys),
+            *(KeepValues(key.namespace, key.name) for key in keys if key.kind == "Secret" and key.namespace in with_generators),
+            *(ReturnFields("target", "Namespace", "", namespace) for namespace in namespaces),
+            *map(_return_step, keys),
+            *([ReadSealingKeys()] if task.method == GITOPS_KEYS else []),
+            *([AddCustomDns(), RestartCoreDns()] if CUSTOM_DNS in keys else []),
+        ]
+    }
 
 
-def _return_fields(keys: Sequence[ObjectKey]) -> list[ReturnFields]:
-    namespaces = (ObjectKey("Namespace", "", namespace) for namespace in sorted({key.namespace for key in keys} - {""}))
-    return [*map(_return_step, (*namespaces, *keys))]
+def _copy_step(key: ObjectKey, task: Task) -> _CopySelected:
+    if key.kind == "Secret":
+        return SeedSecret(key.namespace, key.name)
+    return SeedConfigMap(key.namespace, key.name) if task.method in _SELECTIONS else SeedObject(*key)
 
 
 def _return_step(key: ObjectKey) -> ReturnFields:
@@ -222,32 +233,11 @@ def _return_step(key: ObjectKey) -> ReturnFields:
 
 
 _WORDS = {
-    "moves": "copies Secrets to Talos",
     "back": "the copies stay",
     "stays": "the copies stay on Talos, because its components use them, until its last node is rolled back",
 }
-
-
-def _copying_task(name: str, forward: Callable[[Task, Any], Recipe], words: Mapping[str, str]) -> Method:
-    """The copies stay in a rollback: the components that use them would generate new passwords and request new certificates."""
-    return Method(name, forward, nothing_to_undo, words=words, kind="task", expiry_checks=("copies-are-current",), follows_k3s=True)
-
-
-SEED_TASKS = tuple(_copying_task(name, seed_items, words=_WORDS) for name in _SELECTIONS)
-
-
-# ---- tasks with `copies` ----
-
-
-def _copy_settings(task: Task, inventory: None) -> Recipe:
-    keys = [ObjectKey.parse(name) for name in task.copies]
-    copies = (SeedSecret(key.namespace, key.name) if key.kind == "Secret" else SeedObject(*key) for key in keys)
-    namespaces = sorted({key.namespace for key in keys} - {""})
-    with_generators = {key.namespace for key in keys if key.kind == EXTERNAL_SECRET}
-    kept = (KeepValues(key.namespace, key.name) for key in keys if key.kind == "Secret" and key.namespace in with_generators)
-    dns = [AddCustomDns(), RestartCoreDns()] if CUSTOM_DNS in keys else []
-    return {"done": [*map(MakeNamespace, namespaces), *copies, *kept, *_return_fields(keys), *dns]}
-
-
-_WORDS_OF_SETTINGS = {**_WORDS, "moves": "copies the objects in `copies`"}
-SEED_TASKS += (_copying_task(COPY_SETTINGS, _copy_settings, words=_WORDS_OF_SETTINGS),)
+#: The copies stay in a rollback: the components that use them would generate new passwords and request new certificates.
+SEED_TASKS = tuple(
+    Method(name, _forward, nothing_to_undo, words={"moves": moves, **_WORDS}, kind="task", expiry_checks=("copies-are-current",), follows_k3s=True)
+    for name, moves in (dict.fromkeys(_SELECTIONS, "copies Secrets to Talos") | {COPY_SETTINGS: "copies the objects in `copies`"}).items()
+)

@@ -2,11 +2,15 @@
 
 from copy import deepcopy
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.sizes import GIB
 from portkey_migrate.data.exports.restore_nodes import place_of_restore
+from portkey_migrate.machines.talos.disks import room_on_smaller_disk
 from tests.moves.order.homes import HOSTNAME, App, Machine, Planned
 from tests.support.fake_cluster import FakeCluster
 from tests.support.homes import context_of
@@ -120,3 +124,12 @@ def test_repeated_restore_keeps_the_node_that_its_pvc_has_got(tmp_path):
     assert evening.node_of() is None
     evening.talos.put(manifest("PersistentVolumeClaim/notes/data", annotations={"volume.kubernetes.io/selected-node": "right"}))
     assert evening.node_of() is None
+
+
+@pytest.mark.parametrize(("least", "most", "expected"), [(0, 10, "passes"), (10, 100, "can be accepted"), (100, 100, "is refused")])
+def test_disk_that_is_named_in_the_downtime_has_to_hold_the_volumes_of_its_node(tmp_path, least, most, expected):
+    context = Evening(tmp_path, NOTES).context
+    found = {"content": 200 * GIB, "least_content": {"left": least * GIB}, "most_content": {"left": most * GIB}}
+    migration = SimpleNamespace(result_of_row=lambda *_: ok(**found))
+    result = room_on_smaller_disk(replace(context, migration=migration, node=context.plan.nodes["left"]), 64 * GIB)
+    assert expected == ("passes" if result.passes else "can be accepted" if "node/left:disk-space" in str(result.fixes) else "is refused")

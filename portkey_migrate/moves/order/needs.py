@@ -19,6 +19,7 @@ from portkey_migrate.core.model.ways import COPY, EXPORT, REPLICATE
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.data.databases.servers import read_databases
 from portkey_migrate.data.discovery import Mount, list_mounts, pod_specs
+from portkey_migrate.data.exports.restore_nodes import machines_at_start
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.nodes.architectures import Builds, lacking_images
@@ -302,13 +303,14 @@ class Needs:
                 else:
                     placed = Pod(workload, requests, machines, is_apart=_avoids_its_like(pod))
                 placed = self._with_images(placed._replace(mounts=mounted), pod, self.talos_nodes)
-                yield self._at_its_volumes(placed, pod, [found for found in data if found.name in restored and found.is_local])
+                yield self._at_its_volumes(app.name, placed, pod, [found for found in data if found.name in restored and found.is_local])
 
-    def _at_its_volumes(self, pod: Pod, manifest: Object, restored: Sequence[Data]) -> Pod:
+    def _at_its_volumes(self, app: str, pod: Pod, manifest: Object, restored: Sequence[Data]) -> Pod:
         """A volume is restored on its own node if the Pod may run there (`data/exports/restore_nodes.py`)."""
         stays = pod.workload.kind not in BUILT_IN or opens_devices(manifest["spec"])
         on_k3s = next((min(found.machines) for found in restored if found.name in pod.mounts), "")
-        heirs = [name for name in heirs_of(on_k3s, self.plan.node_names, stays=stays) if name in pod.machines]
+        possible = pod.machines.intersection(machines_at_start(self.plan, app) or self.talos_nodes) if on_k3s else frozenset()
+        heirs = [name for name in heirs_of(on_k3s, self.plan.node_names, stays=stays) if name in possible]
         return pod._replace(machines=frozenset(heirs[:1]), volumes_from="" if stays else on_k3s) if heirs and len(pod.machines) > 1 else pod
 
     @cached_property

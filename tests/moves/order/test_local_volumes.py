@@ -69,6 +69,13 @@ def test_app_has_to_fit_on_the_node_on_which_its_volume_is_restored(tmp_path):
     assert planned.proof().passes
 
 
+def test_volume_of_a_node_that_joins_later_is_restored_on_another_one(tmp_path):
+    planned = Planned(tmp_path, *HOME, NOTES, all_at_once=True)
+    planned.rewrite("[{app: notes, to: transferred}, node: server, app: notes, node: left, node: right]")
+    assert planned.proof().passes
+    assert [[*place.at_the_end] for place in places_of_data(planned.plan)] == [["server"]]
+
+
 def test_nothing_is_freed_if_a_machine_is_free(tmp_path):
     assert relocations(Planned(tmp_path, *HOME, FILMS, NOTES), "source") == {}
 

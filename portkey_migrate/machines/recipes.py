@@ -19,6 +19,7 @@ from portkey_migrate.machines.talos import boards
 from portkey_migrate.machines.talos.corrections import CorrectConfig
 from portkey_migrate.machines.talos.running_system import Running
 from portkey_migrate.machines.talos.steps import ApplyConfig, LeaveEtcd, MakeSecrets, ReplaceK3s
+from portkey_migrate.machines.talos.token_signing import MakeSecretsWithKeyOfK3s
 from portkey_migrate.systems.talos.network import main_card
 
 # ---- the disks, for `convert` and `convert-stopped` ----
@@ -71,6 +72,11 @@ def start_in_maintenance(node: Node, machine: NodeInventory) -> list[Item]:
         f"stick. {address} Does it show that stage and that IP address?"
     )
     return [Question(question)]
+
+
+def _secrets_from_k3s(machine: NodeInventory) -> list[Item]:
+    """By the time of the installation, the server with the key can be off."""
+    return [MakeSecretsWithKeyOfK3s()] if machine.needs_signing_key else []
 
 
 def install(node: Node, machine: NodeInventory) -> list[Item]:
@@ -138,7 +144,7 @@ def _against_a_start_of_talos(machine: NodeInventory) -> str:
 def convert(node: Node, machine: NodeInventory) -> Recipe:
     """The order in which a server leaves K3s depends on the number of servers (facts/k3s#order-of-a-conversion)."""
     return {
-        "drained": _empty(node, machine),
+        "drained": [*_secrets_from_k3s(machine), *_empty(node, machine)],
         "removed": _leave_k3s(node, machine),
         "detached": keep_k3s_disk(node, machine),
         "installed": [Check("k3s-disk-is-detached"), *install(node, machine)],
@@ -252,7 +258,7 @@ def convert_stopped(node: Node, machine: NodeInventory) -> Recipe:
     disk, stop = keep_k3s_disk(node, machine), [DisableK3s(node.name), StopK3s(node.name), switch_off(node)]
     return {
         # A disk of Proxmox can be detached only from a machine that is off. For any other disk, the operator decides before K3s stops.
-        "detached": [Check("everything-is-exported"), *([*stop, *disk] if node.vm else [*disk, *stop])],
+        "detached": [Check("everything-is-exported"), *_secrets_from_k3s(machine), *([*stop, *disk] if node.vm else [*disk, *stop])],
         "installed": install(node, machine),
         "joined": join_talos(node, machine),
     }
@@ -283,7 +289,7 @@ CONVERT_STOPPED = Method(
 
 def create(node: Node, machine: NodeInventory) -> Recipe:
     return {
-        "provisioned": [CreateVm(node.vm)],
+        "provisioned": [*_secrets_from_k3s(machine), CreateVm(node.vm)],
         "installed": [MakeSecrets(), PowerOn(node.vm), ApplyConfig(node.name), Check("talos-runs-from-its-disk")],
         "joined": join_talos(node, machine),
     }

@@ -51,6 +51,7 @@ from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, own_taints
 from portkey_migrate.inspection.objects.object_rules import USUAL_KINDS
 from portkey_migrate.machines.talos.discovery import survey
+from portkey_migrate.machines.talos.token_signing import needs_the_key
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.by_hand import read_adopted, refuse_if_moved_or_gone
 from portkey_migrate.moves.finish.discovery import changes_at_the_end, temporary_objects
@@ -181,7 +182,7 @@ class Nodes(Kind[NodeInventory]):
         if not isinstance(entry, Node):
             return None
         if entry.new is not None:
-            return NodeInventory(entry.name, entry.new["ip"], host=entry.new["host"])
+            return NodeInventory(entry.name, entry.new["ip"], host=entry.new["host"], needs_signing_key=needs_the_key(context))
         node = context.get(Ref("source", "Node", "", entry.name)).object
         if node is None:
             raise Blocked(f"K3s has no node {entry.name}", fix=Fix("correct `nodes` in phases/migration.yaml"), hint="migrate preflight")
@@ -201,6 +202,7 @@ class Nodes(Kind[NodeInventory]):
             labels=dict(labels),
             taints=own_taints(node),
             hardware=survey(context, entry, address_of(node)),
+            needs_signing_key=needs_the_key(context),
         )
 
     def typical(self, name: str, data: str) -> NodeInventory:

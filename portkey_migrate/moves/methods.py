@@ -47,7 +47,7 @@ _OF_TASKS = (
     *ALL_AT_ONCE_TASKS,
     BOOTSTRAP_TASK,
     *SEED_TASKS,
-    _beginning_with(Check("platform-policies-fit-talos"), COPY_PLATFORM_TASK),
+    _beginning_with(Check("platform-policies-fit-talos"), _beginning_with(Check("no-k3s-credential-is-stored"), COPY_PLATFORM_TASK)),
     COPY_HELM_RELEASES_TASK,
     COPY_WHAT_ACTS_OUTSIDE_TASK,
     CERTIFICATES_TASK,

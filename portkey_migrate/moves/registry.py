@@ -23,7 +23,7 @@ from portkey_migrate.apps.gitops.pins import restart as pins_restart
 from portkey_migrate.apps.gitops.pins import tags as pins_tags
 from portkey_migrate.apps.local_time import check as local_time_check
 from portkey_migrate.apps.local_time import copies as local_time_copies
-from portkey_migrate.apps.objects import carrying, changes, health, namespace, operator_state, ownership, state, temporary
+from portkey_migrate.apps.objects import carrying, changes, health, k3s_credentials, namespace, operator_state, ownership, state, temporary
 from portkey_migrate.apps.operators import steps as operators_steps
 from portkey_migrate.apps.platform import carried, custom_dns, identity, later_settings, seed, temporary_values
 from portkey_migrate.apps.platform import installation as platform_installation
@@ -82,7 +82,7 @@ from portkey_migrate.machines.proxmox import checks as proxmox_checks
 from portkey_migrate.machines.proxmox import efi_disks, restore, snapshots, usb
 from portkey_migrate.machines.proxmox import steps as proxmox_steps
 from portkey_migrate.machines.talos import checks as talos_checks
-from portkey_migrate.machines.talos import corrections, protections, reachability
+from portkey_migrate.machines.talos import corrections, protections, reachability, token_signing
 from portkey_migrate.machines.talos import disks as talos_disks
 from portkey_migrate.machines.talos import installation as talos_installation
 from portkey_migrate.machines.talos import options as talos_options
@@ -117,7 +117,7 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    after_start, secrets_checks, secrets_steps, health, later_settings, sealing_keys, token_reviews, temporary_values, usb_node,
+    after_start, secrets_checks, secrets_steps, health, k3s_credentials, later_settings, sealing_keys, token_reviews, temporary_values, usb_node,
     charts_check, passwords, flux_folders, ownership, give_to_helm, platform_checks, platform_steps, pod_webhooks,
     next_pods,
     operator_state, operators_steps,
@@ -139,7 +139,7 @@ MODULES = (
     # machines
     drain, k3s_disks, etcd, hosts, last_copies, local_data, other_programs, reboots, served_hosts, virtual_address, nodes,
     proxmox_checks, efi_disks, restore, snapshots, usb, proxmox_steps,
-    talos_checks, corrections, talos_disks, talos_installation, talos_options, protections, reachability, talos_steps,
+    talos_checks, corrections, talos_disks, talos_installation, talos_options, protections, reachability, talos_steps, token_signing,
     # moves
     dry_runs, image_sources, pulls, mixed_machines,
     leftovers, permissions, prerequisites, restarts, whole_plan, adopted, rollback_checks, trial_exports, trial_steps, trial_volumes,

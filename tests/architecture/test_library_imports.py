@@ -21,6 +21,7 @@ PLACES: dict[str, tuple[str, ...]] = {
         "systems/kube/certificates.py",
         "systems/local/certificate_details.py",
         "systems/talos/client_files.py",
+        "systems/talos/signing_key.py",
     ),
     "dns": ("systems/k3s/probes.py", "systems/local/home_network.py"),
     "filelock": ("journal/lock.py",),

@@ -26,7 +26,7 @@ left-out:
     app-is-not-on-the-target awaited-jobs-are-on-target claim-name-is-free claims-fit-their-definitions clusters-are-different
     csi-secrets-are-there kinds-are-served objects-are-healthy prepared-objects-exist secret-generator-is-quiet secrets-are-equal
     secrets-are-there settings-are-on-target storage-drivers-are-on-target tls-secret-is-there tokens-can-be-reviewed both-sides-are-recorded
-    talos-protects-like-k3s
+    talos-protects-like-k3s talos-signs-like-k3s no-k3s-credential-is-stored
   Its Services, routes, names and policies stay as they are, and there is no relay: >
     addresses-can-move app-needs-no-cluster-ip app-needs-no-peer-address app-needs-no-udp-relay app-starts-without-its-hosts
     app-trusts-the-new-proxies callers-still-reach-the-app dns-has-one-owner dns-is-recorded dns-names-are-kept names-lead-to-the-app

@@ -21,9 +21,9 @@ FACTS = {"vip": "192.168.1.99", "pods": "10.44.0.0/16", "services": "10.45.0.0/1
 PI_HOLE = "192.168.1.53"
 
 
-def connect_talos(talos, plan, folder):
+def connect_talos(talos, plan, folder, **more):
     talosctl = [str(talos.talosctl)]
-    return Talos(RealRun(), RealClock(), plan, talosctl=talosctl, credentials=folder / "private", backup=None, snapshots=folder)
+    return Talos(RealRun(), RealClock(), plan, talosctl=talosctl, credentials=folder / "private", backup=None, snapshots=folder, **more)
 
 
 class K3s:
@@ -51,7 +51,8 @@ class Conversion:
         node = Node(machine.name, 0, "controlplane", **{"mac": machine.mac, **settings})
         target = Cluster("talos", facts={**FACTS, **(facts or {})})
         plan = Plan("home", "UTC", Cluster("k3s"), target, {node.name: node}, {}, {}, (), {}, "", str(folder))
-        systems = {"source": K3s(machine), "hosts": connect(host, folder, "admin", "sudo"), "talos": connect_talos(talos, plan, folder)}
+        hosts = connect(host, folder, "admin", "sudo")
+        systems = {"source": K3s(machine), "hosts": hosts, "talos": connect_talos(talos, plan, folder, read_on_k3s=hosts.output)}
         self.context = Context(
             f"node/{node.name}", "pm-1a2b-3", RealClock(), systems, None, RealRun(), migration=NothingBegun(), plan=plan, node=node
         )
@@ -87,5 +88,6 @@ class Conversion:
     def install(self):
         for step in (MakeSecrets(), self.step):
             assert [result.message for result in map(self.check, step.required_checks) if not result.passes] == []
-            self.send(step)
+            if step is self.step or not self.context.exists(step.ref(self.context)):
+                self.send(step)
         wait_for("Talos on its disk", self.runs_from_its_disk)

@@ -31,6 +31,8 @@ _REVIEWS = {
 class LoadedCluster:
     def __init__(self, name, manifests):
         self.name = name
+        self.issuer = "https://kubernetes.default.svc.cluster.local"
+        self.key_ids = [f"key of {name}"]
         self.objects = {}  # by `ObjectKey`
         self.kinds = {kind: _served(kind, "v1") for kind, group in BARE_KINDS.items() if is_built_in(group)}
         self.put(manifest("Namespace//kube-system"), manifest("Namespace//default"), *sorted(manifests, key=lambda found: found["kind"] != "Node"))
@@ -65,8 +67,12 @@ class LoadedCluster:
         if path in ("/api", "/apis"):
             groups = [_discovered(kind) for kind in self.kinds.values() if bool(kind.group) == (path == "/apis")]
             return _reply(200, {"kind": "APIGroupDiscoveryList", "items": groups})
-        if "/proxy/" in path:
-            return _reply(200, {})
+        published = {
+            "/.well-known/openid-configuration": {"issuer": self.issuer},
+            "/openid/v1/jwks": {"keys": [{"kid": id_} for id_ in self.key_ids]},
+        }
+        if path in published or "/proxy/" in path:
+            return _reply(200, published.get(path, {}))
         front, namespace, resource, name = _split(path)
         kind = next((kind for kind in self.kinds.values() if kind.path() == front + resource), None)
         if kind is None:

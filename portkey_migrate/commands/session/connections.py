@@ -112,7 +112,7 @@ class Connections:
         makers["databases"] = self._databases
         makers["cloudnative-pg"] = lambda: PostgresClusters(self._systems, self.ports.clock, self.ports.run, lambda side: self.context(side).kubectl)
         makers["copies"] = lambda: Copies(self._systems, self.ports.clock, self.hmac_key)
-        makers["talos"] = lambda: _talos(self.settings, self.ports, self.plan)
+        makers["talos"] = lambda: _talos(self.settings, self.ports, self.plan, self._systems)
         makers["registry"] = lambda: Registry(self.ports.transport)
         makers["exports"] = self._exports
         makers[object_file.SYSTEM] = self._object_file
@@ -352,10 +352,11 @@ def repository_of(connections: Connections) -> str:
     return str(connections.settings.folder(place)) if place.startswith("~") else place
 
 
-def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:
+def _talos(settings: Settings, ports: Ports, plan: Plan, systems: Systems) -> System:
     return Talos(
         ports.run, ports.clock, plan, talosctl=settings.words("talos", "talosctl"), credentials=settings.credentials(plan.name),
         backup=settings.credentials_backup, snapshots=settings.folder(plan.etcd_snapshots),
+        read_on_k3s=lambda machine, line: cast("Hosts", systems["hosts"]).output(machine, line),
     )  # fmt: skip
 
 

@@ -101,6 +101,8 @@ FINDINGS: dict[str, Row] = {
     "release-differs": Loss("an object of a release that Talos would get in a different form than on K3s", "object"),
     "undefined-kinds": Risk("a kind in a chart that no earlier task is known to define", "kind"),
     "token-reviews": Loss("logins with the token of a ServiceAccount, while the two apps run on different clusters", "the other app or store"),
+    "stored-credentials": Loss("a stored token or CA of K3s, or a token Secret that no Pod mounts", "object"),
+    "signing-key": Loss("logins outside the cluster that trust the signing key of K3s", "workload, or `issuer`"),
     "other-build": Loss("the image digest, if the node to which a volume moves has another one under the same tag", "image"),
     "older-build": Risk("a different image digest on the node to which a volume or an app returns", "image"),
     "renamed-claim": Risk("an empty volume after a rollback, if Git has replaced a PVC with one of another name", "PVC"),

@@ -401,6 +401,7 @@ class NodeInventory:
     labels: Mapping[str, str] = field(default_factory=dict)  # of its Node
     taints: tuple[Mapping[str, str], ...] = ()  # those that somebody gave its Node
     hardware: Hardware | None = None  # None: it is a new machine, or an earlier release began its move
+    needs_signing_key: bool = False  # whether its move makes the secrets of Talos, with the key with which K3s signs tokens
 
     @property
     def is_last_server(self) -> bool:

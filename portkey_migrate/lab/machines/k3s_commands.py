@@ -244,6 +244,19 @@ def _token(world: Simulation, _: Machine, disk: Disk, __: Fields) -> Result:
     return done(base64.b64encode(f"K10{world.canary}::server:{world.canary}\n".encode()).decode())
 
 
+def signing_key(canary: str) -> str:
+    """An ECDSA key on the curve P-256, in the form of RFC 5915."""
+    key = bytes.fromhex("3031 020101 0420") + hashlib.sha256(canary.encode()).digest() + bytes.fromhex("a00a 0608 2a8648ce3d030107")
+    return f"-----BEGIN EC PRIVATE KEY-----\n{base64.b64encode(key).decode()}\n-----END EC PRIVATE KEY-----\n"
+
+
+@command(f"cat {_SERVER}/tls/service.key")
+def _signing_key(world: Simulation, _: Machine, disk: Disk, __: Fields) -> Result:
+    if disk.content["role"] != "server":
+        return done(code=1, stderr=f"cat: {_SERVER}/tls/service.key: No such file or directory\n")
+    return done(signing_key(world.canary))
+
+
 # ---- snapshots of etcd ----
 
 

@@ -6,6 +6,7 @@ from itertools import chain
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.objects.health import health_of_app, health_of_the_platform
+from portkey_migrate.apps.objects.k3s_credentials import no_k3s_credential_is_stored
 from portkey_migrate.apps.platform.copy.checks import platform_can_be_copied
 from portkey_migrate.apps.platform.copy.comparison import missing_on_talos
 from portkey_migrate.apps.platform.later_settings import settings_that_would_end
@@ -97,7 +98,8 @@ def plan_can_finish(context: Context) -> CheckResult:
 
 def _obstacles_of_the_platform(context: Context) -> list[CheckResult]:
     """The tasks that copy it, and the certificates of its Traefik, run only after the first conversion."""
-    results = (run(context).caused_by(run.id) for run in (platform_can_be_copied, platform_policies_fit_talos, traefik_certificates_can_move))
+    checks = (platform_can_be_copied, platform_policies_fit_talos, no_k3s_credential_is_stored, traefik_certificates_can_move)
+    results = (run(context).caused_by(run.id) for run in checks)
     return [result for result in results if not result.passes]
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from portkey_migrate.apps.objects.k3s_credentials import no_k3s_credential_is_stored
 from portkey_migrate.apps.platform.identity import clusters_are_different
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.cluster.context import Context
@@ -51,7 +52,7 @@ def of_plan(subjects: Subjects) -> list[CheckRecord]:
     ahead = LookAhead(subjects, _repeated_tasks(subjects))
     is_early = is_whole and bool(plan.k3s_machines)
     if has_k3s and has_copy_task(plan.tasks.values()) and not is_platform_copied(context):
-        records += run_checks(context, "K3s", [platform_policies_fit_talos], lambda _: None)
+        records += run_checks(context, "K3s", [platform_policies_fit_talos, no_k3s_credential_is_stored], lambda _: None)
     if is_early:
         records += _of_all_nodes(ahead)
     if is_early and plan.moves_at_once and not _lacks_access(records):

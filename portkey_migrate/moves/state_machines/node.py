@@ -27,6 +27,7 @@ CONVERSION = (
     "talos-iso-exists",
     "talos-protects-like-k3s",
     "talos-secrets-fit",
+    "talos-signs-like-k3s",
     "talosctl-has-the-machines-version",
     "vm-can-be-changed",
     "vm-id-is-free",

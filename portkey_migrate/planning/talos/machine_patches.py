@@ -9,7 +9,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, is_prerelease
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.nodes.devices import NVIDIA_LABEL
-from portkey_migrate.machines.talos import links, options
+from portkey_migrate.machines.talos import links, options, token_signing
 from portkey_migrate.planning.home import Home, once_per_home
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.planning.k3s.networks import networks_of
@@ -29,6 +29,7 @@ _FOR_NVIDIA = {
 _ABOUT_GATES = (
     "K3s has objects whose kinds need these flags. Check them if you raise `target.kubernetes`: the API server does not start with an unknown gate."
 )
+_ABOUT_THE_ISSUER = "Talos issues ServiceAccount tokens as K3s did. With this issuer, its secrets also get the signing key of K3s."
 
 
 class Patch(NamedTuple):
@@ -57,6 +58,13 @@ def patches_of(home: Home, machine: Machine) -> list[Patch]:
 
 
 @once_per_home
+def patches_of_all(home: Home) -> list[Patch]:
+    """Workers ignore the issuer. All nodes get it, so that a control plane which is added later has it too."""
+    documents = token_signing.issuer_patch(home.assignment, home.source.all("Node")) if home.converted else []
+    return [Patch("talos/token-issuer.yaml", _ABOUT_THE_ISSUER, documents)] if documents else []
+
+
+@once_per_home
 def _needs_the_gates_of_k3s(home: Home) -> bool:
     """Whether K3s has an object of a gated kind, and Talos gets the same version of Kubernetes."""
     built_in = (found for key, found in home.source.cluster.items() if is_kubernetes_group(group_and_kind(key.kind)[0]))
@@ -64,7 +72,7 @@ def _needs_the_gates_of_k3s(home: Home) -> bool:
 
 
 def files(home: Home) -> dict[str, str]:
-    texts: dict[str, str] = {}
+    texts = {patch.file: patch.text for patch in patches_of_all(home)}
     for machine in home.converted:
         texts |= {patch.file: patch.text for patch in patches_of(home, machine)}
     return texts

@@ -40,7 +40,7 @@ def common_settings(home: Home) -> dict[str, Setting]:
     if ending := _ending_name_server(home):
         question = f"the IP address of a DNS server that does not depend on a K3s node, such as your router. Talos cannot start with {ending}"
         settings["nameserver"] = Setting(decide(question))
-    if patches := common_patches(home.order):
+    if patches := [*common_patches(home.order), *(patch.file for patch in machine_patches.patches_of_all(home))]:
         settings["patches"] = Setting(patches)
     return settings
 

@@ -12,6 +12,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import unflatten, value_at
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Kind
 from portkey_migrate.systems.kube.mentions import MENTIONS, Mentions
+from portkey_migrate.systems.kube.stored_credentials import CREDENTIALS, StoredCredentials
 lazy from portkey_migrate.systems.kube.reader import Reader
 
 Manifest = Mapping[str, Any]
@@ -106,13 +107,15 @@ def list_metadata(kube: Reader, name: str) -> list[Manifest]:
 
 
 def add_mentions(kube: Reader, listing: Listing) -> None:
-    """Gives the Secrets of a listing what their values mention. This is one more LIST, which leaves out the large Secrets of Helm."""
+    """Gives the Secrets of a listing what their values mention, and their credentials. This is one more LIST, without the Secrets of Helm."""
     if not listing.objects.get("Secret"):
         return
     mentions = Mentions(listing.objects)
-    secrets = _pages(kube, kube.catalog.remembered("Secret"), "application/json", NOT_LISTED["Secret"])
-    derived = ((secret, {MENTIONS: mentions.of(secret), IS_CERTIFICATE: _is_certificate(secret)}) for secret in secrets)
-    found = {_place(secret): {field: value for field, value in fields.items() if value} for secret, fields in derived}
+    credentials = StoredCredentials(listing.objects.get("ServiceAccount", ()), listing.objects.get("ConfigMap", ()))
+    found = {}
+    for secret in _pages(kube, kube.catalog.remembered("Secret"), "application/json", NOT_LISTED["Secret"]):
+        fields = {MENTIONS: mentions.of(secret), IS_CERTIFICATE: _is_certificate(secret), CREDENTIALS: credentials.in_secret(secret)}
+        found[_place(secret)] = {name: value for name, value in fields.items() if value}
     listing.objects["Secret"] = [{**secret, **found.get(_place(secret), {})} for secret in listing.objects["Secret"]]
 
 

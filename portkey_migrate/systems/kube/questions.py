@@ -43,6 +43,9 @@ _TEST_POD: Mapping[str, Any] = {
 }
 _NO_NAMESPACE = "-"  # no namespace can have this name, so no RoleBinding applies
 _OF_OUR_ROLE = ("cannot create resource", "attempting to grant RBAC permissions")
+#: Where an API server publishes the keys that verify its tokens, and its issuer.
+PUBLIC_KEYS = "/openid/v1/jwks"
+_ISSUER = "/.well-known/openid-configuration"
 _MAX_BODY = 4096  # characters of a reply through the Pod proxy
 
 
@@ -74,6 +77,11 @@ class PodReply(TypedDict):
     status: int
     body: str
     error: NotRequired[str]  # if the reply is not the Pod's
+
+
+class TokenIssuer(TypedDict):
+    issuer: str
+    keys: frozenset[str]  # their ids, which are digests of the public keys
 
 
 class AllObjects(TypedDict):
@@ -186,6 +194,18 @@ class KubeQuestions(Reader):
         """The version of the server: {gitVersion, …}."""
         reply = self.get("/version", "its version").json
         return dict(reply) if isinstance(reply, dict) else {}
+
+    def token_issuer(self) -> TokenIssuer | None:
+        """What a service outside the cluster verifies tokens with. None: the server does not publish it, or not to our role."""
+        try:
+            settings = self.get(_ISSUER, "the issuer of its tokens")
+            keys = self.get(PUBLIC_KEYS, "its public keys", None, "application/jwk-set+json")
+        except Unreachable as error:
+            if error.status != HTTPStatus.FORBIDDEN:
+                raise
+            return None
+        ids = frozenset(str(key["kid"]) for key in value_at(keys.json, "keys") or ()) if keys.ok else frozenset()
+        return {"issuer": str(value_at(settings.json, "issuer")), "keys": ids} if settings.ok and ids else None
 
     def glance(self, *, timeout: float) -> Glance:
         """The nodes, the version and the time of the server. Each request is sent once."""

@@ -6,25 +6,28 @@ Commands go to that address and never to the virtual one, which is gone whenever
 
 import hmac
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import cast
+from typing import TypedDict, cast
 
 from portkey_migrate.core.closed_folders import has_file
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Conflict, NoReply, SendRefused, UnknownName, Unreachable
+from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand, System
-from portkey_migrate.systems.talos import existing_volumes, network
+from portkey_migrate.systems.k3s.k3s_service import checked_path
+from portkey_migrate.systems.talos import existing_volumes, network, signing_key
 from portkey_migrate.systems.talos.configuration import Setup
-from portkey_migrate.systems.talos.documents import documents_in
+from portkey_migrate.systems.talos.documents import Document, documents_in
 from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
 from portkey_migrate.systems.talos.talosctl import SECRETS, WRITE, MachineStatus, Talosctl, error_line
 
 KUBECONFIG = "kubeconfig"
 #: The kind of the whole configuration of a machine that is installed.
 CONFIGURATION = "Configuration"
+#: The value of a change that says where the key is with which new secrets sign tokens.
+KEY_OF_K3S = "key-of-k3s"
 #: The files of the private folder that are objects of their own.
 _FILES = {"Secrets": SECRETS, "Kubeconfig": KUBECONFIG}
 #: The objects that are a document in the configuration of a machine, with its kind.
@@ -39,6 +42,13 @@ _IN_DOUBT = ("code = Unavailable", "code = DeadlineExceeded", "code = Canceled",
 _AGAIN = ("not available yet", "not in sync yet", "code = AlreadyExists", "member not found")
 
 
+class KeyFile(TypedDict):
+    """The file with which K3s signs the tokens of ServiceAccounts."""
+
+    machine: str
+    path: str
+
+
 def state_of(machine: MachineStatus) -> str:
     """What a machine does, to follow its name in a sentence."""
     if machine.get("foreign"):
@@ -50,11 +60,24 @@ class Talos(Talosctl, System):
     """All objects are created by one command of `talosctl`."""
 
     def __init__(
-        self, run: RunCommand, clock: Clock, plan: Plan, *, talosctl: Sequence[str], credentials: Path, backup: Path | None, snapshots: Path
+        self,
+        run: RunCommand,
+        clock: Clock,
+        plan: Plan,
+        *,
+        talosctl: Sequence[str],
+        credentials: Path,
+        backup: Path | None,
+        snapshots: Path,
+        read_on_k3s: Callable[[str, str], str] = lambda _machine, _line: "",
     ) -> None:
-        """`backup`: a second folder, in which the operator keeps a copy of the secrets. `snapshots`: the folder for snapshots of etcd."""
+        """`backup`: a second folder, in which the operator keeps a copy of the secrets. `snapshots`: the folder for snapshots of etcd.
+
+        `read_on_k3s`: as `Hosts.output`.
+        """
         super().__init__(run, talosctl, plan, PrivateFolder(credentials))
         self._backup, self._snapshots, self._clock = backup, snapshots, clock
+        self._read_on_k3s = read_on_k3s
 
     # ---- reads ----
 
@@ -93,15 +116,26 @@ class Talos(Talosctl, System):
         key = b"files" + (self._files.file(SECRETS).read_bytes() if self._files.digest(SECRETS) else b"")  # the journal has their plain digest
         return hmac.new(key, json.dumps(content, default=str).encode(), "sha256").hexdigest()
 
+    def gets_the_key(self, file: KeyFile, control_planes: Sequence[Sequence[Document]]) -> bool:
+        """Whether control planes with these files of the owner sign with the key of K3s. Secrets that do not exist yet can still get it."""
+        key = self._key_of_k3s(file)
+        secrets = documents_in(self._files.file(SECRETS))
+        return all(signing_key.key_in([*secrets, *own]) in (key, None) for own in control_planes or [[]])
+
+    def _key_of_k3s(self, file: KeyFile) -> str:
+        if key := signing_key.first_key(self._read_on_k3s(file["machine"], f"cat {checked_path(file['path'])}")):
+            return key
+        raise Blocked(f"{file['path']} on {file['machine']} has no RSA or ECDSA key", why="K3s would not start again with it; restore the file")
+
     # ---- changes ----
 
     def send(self, change: Change, seen: Observation, token: str) -> str:  # noqa: C901 (one case for each command)
         ref, access = change.ref, self.access
         match ref.kind, change.call:
             case "Secrets", "create":
-                return self._create_file(ref, ["gen", "secrets", "--talos-version", self.talos, "--output-file", "-"])
+                return self._create_file(ref, self._new_secrets(change))
             case "Kubeconfig", "create":
-                return self._create_file(ref, ["kubeconfig", "-", "--merge=false", *access(change.sent_only["address"])])
+                return self._create_file(ref, self._change(ref, ["kubeconfig", "-", "--merge=false", *access(change.sent_only["address"])]))
             case "Kubeconfig", "delete":
                 self._files.delete(KUBECONFIG)
                 return ""
@@ -133,10 +167,19 @@ class Talos(Talosctl, System):
         is_volume = change.ref.kind == existing_volumes.EXISTING_VOLUME
         return [self.command(change.ref.namespace, words) for words in (_patch_of_volume(change, self.talos), ["mounts"])] if is_volume else []
 
-    def _create_file(self, ref: Ref, command: Sequence[str]) -> str:
-        """Writes what the command prints to the file of this object. Returns its uid."""
+    def _new_secrets(self, change: Change) -> str:
+        secrets = self._change(change.ref, ["gen", "secrets", "--talos-version", self.talos, "--output-file", "-"])
+        if KEY_OF_K3S not in change.sent_only:
+            return secrets
         try:
-            return self._files.create(_FILES[ref.kind], self._change(ref, command))
+            return signing_key.with_key(secrets, self._key_of_k3s(change.sent_only[KEY_OF_K3S]))
+        except Unreachable as error:
+            raise NoReply(f"{change.ref}: {error.what}") from None
+
+    def _create_file(self, ref: Ref, text: str) -> str:
+        """Writes the file of this object. Returns its uid."""
+        try:
+            return self._files.create(_FILES[ref.kind], text)
         except FileExistsError:
             raise Conflict(f"{ref} exists") from None
         except OSError as error:

@@ -30,7 +30,8 @@ API_SERVER = Program(
     "KubeAPIServerConfig",
     carried=r"(oidc-(issuer-url|client-id|(username|groups)-(claim|prefix)|required-claim|signing-algs)"
     r"|service-node-port-range|default-(not-ready|unreachable)-toleration-seconds|enable-aggregator-routing|event-ttl|request-timeout)=.*",
-    needless=r"anonymous-auth=false|enable-admission-plugins=NodeRestriction|audit-log-(path|max\w+)=.*",
+    needless=r"anonymous-auth=false|enable-admission-plugins=NodeRestriction|audit-log-(path|max\w+)=.*"
+    r"|service-account-(issuer|key-file|signing-key-file)[+-]?=.*",
 )
 KUBELET = Program(
     "kubelet-arg",
@@ -45,6 +46,7 @@ _CONTROLLER_MANAGER = Program(
     "cluster.controllerManager.extraArgs",
     "KubeControllerManagerConfig",
     carried=rf"{_OPEN_METRICS}|(node-monitor-(grace-)?period|terminated-pod-gc-threshold|horizontal-pod-autoscaler-[\w-]+)=.*",
+    needless=r"service-account-private-key-file=.*",
 )
 _DOMAIN = Program("cluster-domain", "cluster.network", "KubeNetworkConfig", needless=r"dnsDomain=cluster\.local")
 _PROGRAMS = (

@@ -33,7 +33,7 @@ GPU = "gpu.intel.com/i915"
 TESTED_ELSEWHERE = (
     "addresses-have-one-owner", "control-planes-accept-pods", "disk-for-talos-is-certain", "installer-image-exists", "network-fits-talos",
     "no-name-ends-with-k3s", "plan-can-finish", "talos-configuration-is-valid", "talos-disks-have-room", "talos-etcd-is-healthy",
-    "talos-protects-like-k3s",
+    "talos-protects-like-k3s", "talos-signs-like-k3s",
     "talos-gets-the-registries", "talos-secrets-fit", "talosctl-has-the-machines-version", "vm-snapshot-exists", "waiting-apps-can-move",
     "longhorn-volumes-are-redundant", "no-data-ends-with-a-pod", "machine-reaches-what-talos-needs", "images-fit-the-machines",
     "starts-need-no-person", "talos-gets-the-options", "backup-is-fresh", "no-program-is-lost-with-the-node", "talos-has-the-backups",

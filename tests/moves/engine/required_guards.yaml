@@ -17,7 +17,7 @@ app:
     local-time-is-kept host-paths-exist-on-talos
     node-selectors-match api-server-works-without-the-app addresses-can-move tokens-can-be-reviewed tunnel-reaches-all-routes
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies workloads-can-start-again
-    talos-protects-like-k3s
+    talos-protects-like-k3s talos-signs-like-k3s no-k3s-credential-is-stored
     app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance prepared quiesced: >-
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
@@ -92,7 +92,7 @@ node:
     longhorn-volumes-are-redundant no-data-ends-with-a-pod no-name-ends-with-k3s talos-disks-have-room talos-gets-the-registries waiting-apps-can-move
     pods-fit-on-other-nodes proxmox-has-room reboots-are-paused talos-configuration-is-valid talos-etcd-is-healthy talos-iso-exists
     talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free vm-is-the-machine vm-snapshot-exists
-    talos-protects-like-k3s
+    talos-protects-like-k3s talos-signs-like-k3s
     machine-reaches-what-talos-needs talos-gets-the-options no-program-is-lost-with-the-node
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   repeat installed installed: operator-can-answer
@@ -106,7 +106,7 @@ node, stopped:
     machine-firmware-fits network-fits-talos node-disk-has-no-data permissions-suffice proxmox-has-room talos-configuration-is-valid
     talos-etcd-is-healthy talos-iso-exists talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free
     vm-is-the-machine vm-snapshot-exists
-    talos-protects-like-k3s
+    talos-protects-like-k3s talos-signs-like-k3s
     machine-reaches-what-talos-needs no-program-is-lost-with-the-node
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   repeat installed installed: operator-can-answer

@@ -88,7 +88,7 @@ class Supervisor:
 
 
 def _signing_key(folder: Path) -> Path:
-    """The key for service account tokens. The servers require it, although no test uses such a token."""
+    """The key for service account tokens."""
     path = folder / "accounts.pem"
     path.touch(mode=0o600)
     path.write_bytes(trustme.CA().private_key_pem.bytes())
@@ -172,6 +172,13 @@ class Cluster:
         self.supervisor.start(f"{self.name}-apiserver", self._apiserver_command)
         self._wait()
         self._wait_for_definitions()
+
+    def sign_with(self, keys: str, flags: Mapping[str, str]) -> None:
+        """Restart the API server with other keys for tokens, and with these flags."""
+        (self.folder / "accounts.pem").write_text(keys)
+        others = [word for word in self._apiserver_command if word.removeprefix("--").partition("=")[0] not in flags]
+        self._apiserver_command = [*others, *(f"--{name}={value}" for name, value in flags.items())]
+        self.restart_server()
 
     def stop(self) -> None:
         for part in ("controllers", "apiserver", "etcd"):

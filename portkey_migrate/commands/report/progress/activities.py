@@ -140,6 +140,7 @@ _STEPS = (
     ("", "", "start-copy keep-sender dismiss-copy end-copy end-receiver end-pull end-placeholder end-tag-pull end-export"),
     ("", "", "forget-earlier-removal"),
     ("", "", "disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints keep-labels-and-taints talos-secrets pin-target"),
+    ("", "", "talos-secrets-with-k3s-key"),
     # ---- only in the moves of earlier releases ----
     ("", "", "probe close closed-service proxy-service proxy-endpoints traefik-probe traefik-probe-middleware traefik-close traefik-transport"),
     ("", "", "traefik-proxy-service called-service open-to-calls open-node-ports lead-calls lead-calls-back stop-leading-calls end-leading-calls"),

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from cryptography.hazmat.primitives.asymmetric import rsa
 
 from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.items import Confirm, Question
@@ -18,7 +19,8 @@ from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.machines.k3s.virtual_address import TakeOverK3sAddress
 from portkey_migrate.machines.talos.steps import MakeSecrets
 from portkey_migrate.moves.order.max_pods import MOST_PODS, patch_for
-from portkey_migrate.systems.talos import existing_volumes
+from portkey_migrate.systems.k3s.token_signer import signer_of
+from portkey_migrate.systems.talos import existing_volumes, signing_key
 from portkey_migrate.systems.talos.talosctl import parse_resources
 from tests.e2e import programs
 from tests.e2e.conversion import FACTS, PI_HOLE, Conversion, K3s, connect_talos
@@ -29,6 +31,7 @@ from tests.e2e.site.talos_machine import PATCH
 from tests.e2e.site.talos_root import FIRST_ID
 from tests.e2e.site.waiting import wait_for
 from tests.support import demanding_app
+from tests.support.tokens import ISSUER, private_key
 from tests.support.tuned_machine import ANNOTATIONS, written_patches
 
 BY_ID = "/dev/disk/by-id/ata-Test_SSD_"
@@ -167,9 +170,15 @@ def test_patches_of_init_reach_the_installed_machine(conversion, machine, tmp_pa
     for name, documents in written_patches(machine.address).items():
         (tmp_path / name).write_text(yaml.safe_dump_all(documents))
     (tmp_path / "max-pods.yaml").write_text(yaml.safe_dump(patch_for(MOST_PODS)))
-    move = conversion(machine=MachineSettings(patches=(str(PATCH), "max-pods.yaml", "vlans.yaml", "flags.yaml")))
+    (tmp_path / "issuer.yaml").write_text(yaml.safe_dump(signing_key.patch(signer_of({}).flags)))
+    move = conversion(machine=MachineSettings(patches=(str(PATCH), "max-pods.yaml", "vlans.yaml", "flags.yaml", "issuer.yaml")))
     move.context.systems["source"].node["metadata"]["annotations"] = ANNOTATIONS
     assert move.check("talos-gets-the-options").verdict == "ok"
+    key = private_key(rsa.generate_private_key(65537, 2048))
+    key_file = move.host.path("/var/lib/rancher/k3s/server/tls/service.key")
+    key_file.parent.mkdir(exist_ok=True)
+    key_file.write_text(key + private_key())
+    move.send(move.recipe["drained"][0])
     move.start_iso()
     move.install()
     system = move.context.systems["talos"]
@@ -196,6 +205,8 @@ def test_patches_of_init_reach_the_installed_machine(conversion, machine, tmp_pa
     processes = run(*system.command(machine.address, ["processes"]))
     for flag in ("--oidc-client-id=kubernetes", "--node-monitor-grace-period=20s", "--quota-backend-bytes=4294967296", "--container-log-max-files=7"):
         assert flag in processes
+    assert f"--service-account-issuer={ISSUER}" in processes
+    assert signing_key.key_in(system.running_configuration(machine.address)) == key
     assert specs("kubeletspecs")["kubelet"]["config"]["maxPods"] == MOST_PODS
 
 

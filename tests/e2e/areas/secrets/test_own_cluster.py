@@ -1,5 +1,6 @@
 """Apps that depend on the cluster in which they run: a tunnel on its ingress controller, and a login on its API server."""
 
+import base64
 import json
 from http.server import BaseHTTPRequestHandler
 
@@ -83,3 +84,36 @@ def test_app_that_has_tokens_reviewed_moves_with_its_callers(case):
     case.migrate("rollback app gate -y")
     assert ask("GET", "http://member.home.arpa/call").content["called"] == "attic"
     assert case.faults(lag={"http://member.home.arpa/call": 0}) == []  # the last requests before the stop wait for the other workload
+
+
+def test_credentials_of_k3s_are_named_before_the_move(case):
+    """The remedy is followed for the kubeconfig. The token Secret is accepted, and the printed command shows its new value."""
+    case.deploy("stored-credentials.yaml")
+
+    def on(cluster, *words):
+        return cluster.kubectl("--namespace=board", *words)
+
+    authority = base64.b64encode(on(case.source, "get", "configmap", "kube-root-ca.crt", r"--output=jsonpath={.data.ca\.crt}").encode()).decode()
+    token = on(case.source, "create", "token", "viewer", "--duration=8760h").strip()
+    kubeconfig = {"clusters": [{"cluster": {"certificate-authority-data": authority}}], "users": [{"user": {"token": token}}]}
+    on(case.source, "create", "secret", "generic", "kubeconfig", f"--from-literal=config={json.dumps(kubeconfig)}")
+    case.init()
+    refusal = case.migrate("advance app board --to protected -y", status=BLOCKED)
+    assert all(words in refusal for words in ("no-k3s-credential-is-stored", "kubeconfig contains the CA and a token of K3s"))
+    assert ("board/admin, which no Pod mounts" in refusal, token[-40:] in refusal, "kube-root-ca.crt" in refusal) == (True, False, False)
+
+    on(case.source, "delete", "secret", "kubeconfig")
+    case.accept_losses(case.migrate("preflight app board", status=BLOCKED))
+    case.migrate("advance app board --to prepared -y")
+    wait_for("the token of Talos", lambda: "token: " in on(case.target, "describe", "secret", "admin"))
+    case.migrate("rollback app board --to planned -y")
+
+
+def test_login_outside_the_cluster_needs_the_key_of_k3s(case):
+    case.deploy("token-for-a-cloud.yaml")
+    case.init()
+    refusal = case.migrate("advance app uploads --to prepared -y", status=BLOCKED)
+    assert all(words in refusal for words in ("talos-signs-like-k3s", "sts.example.org", "Talos signs with another key than K3s"))
+    case.accept_losses(refusal)
+    case.migrate("advance app uploads --to prepared -y")
+    case.migrate("rollback app uploads --to planned -y")

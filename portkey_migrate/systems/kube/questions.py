@@ -256,8 +256,8 @@ class KubeQuestions(Reader):
         if not reply.status:
             self.require_answer()  # else it is not the Service that is silent
             return "no reply within 15 s"
-        is_unreached = reply.status == HTTPStatus.SERVICE_UNAVAILABLE and any(words in reply.message for words in ("no endpoints", "dial "))
-        return reply.message if is_unreached else ""
+        causes = ("no endpoints", "dial ", f'"{name}" not found')
+        return reply.message if any(cause in reply.message for cause in causes) else ""
 
     def kubelet_settings(self, node: str) -> Mapping[str, Any] | None:
         """The configuration with which a kubelet runs. None: it does not answer, or our role may not ask it."""

@@ -11,7 +11,7 @@ from dataclasses import replace
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.local_time.copies import with_time_zone
 from portkey_migrate.apps.objects.arrival import with_arrival
-from portkey_migrate.apps.objects.choice import extensions_among
+from portkey_migrate.apps.objects.choice import extensions_of
 from portkey_migrate.apps.objects.health import healthy_objects
 from portkey_migrate.apps.operators.discovery import state_of_app
 from portkey_migrate.apps.platform.k3s_charts import helm_commands
@@ -88,7 +88,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     _refuse_twins(app, inventory, assignment)
     try:
         inventory = inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
-        inventory = replace(inventory, extensions=extensions_among(inventory.objects))
+        inventory = replace(inventory, extensions=extensions_of(inventory))
         inventory = with_arrival(replace(inventory, gitops_needs=target.gitops.needs(inventory, context)), assignment.objects)
         inventory = with_time_zone(inventory, assignment, context)
         inventory = replace(inventory, healthy=healthy_objects(assigned, inventory.objects, assignment.objects))

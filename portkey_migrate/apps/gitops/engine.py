@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import ClassVar, cast
 
+from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder
 from portkey_migrate.apps.gitops.repository import NO_CHECKOUT, Checkout
 from portkey_migrate.apps.objects.choice import changing_class, copy_objects, objects_to_copy, refuse_unlisted_kinds
@@ -64,8 +65,12 @@ class GitOps:
         return ()
 
     def create_app(self, inventory: AppInventory) -> list[Item]:
-        """Creates the app's objects on this cluster, without its backups."""
+        """Creates the app's objects on this cluster, without its backups and its `extensions`."""
         return [*copy_objects(inventory), *(CopyBackupRepository(*backup.split("/")) for backup in inventory.backups)]
+
+    def create_extensions(self, inventory: AppInventory) -> list[Item]:
+        """Creates the webhooks and APIServices of an app that runs here. Without its server, each would make requests of others fail."""
+        return [CopyObject(*ObjectKey.parse(name)) for name in inventory.extensions if name in inventory.objects]
 
     def create_backup(self, inventory: AppInventory) -> list[Item]:
         """Creates the object that schedules the app's backups."""

@@ -60,14 +60,10 @@ def copy_objects(inventory: AppInventory) -> list[Item]:
     return steps
 
 
-def extensions_among(names: Iterable[str]) -> tuple[str, ...]:
-    """`AppInventory.extensions`."""
+def extensions_of(inventory: AppInventory) -> tuple[str, ...]:
+    """`AppInventory.extensions`, for an inventory that has its `objects`. Talos has those of an installed app from elsewhere."""
+    names = () if inventory.installed else dict.fromkeys((*inventory.objects, *inventory.owned))
     return tuple(name for name in names if kind_in(name) in EXTENSIONS)
-
-
-def copy_extensions(inventory: AppInventory) -> list[Item]:
-    """The steps for an app that runs on Talos. Without its server, a webhook refuses requests, and an APIService keeps namespaces from ending."""
-    return [CopyObject(*ObjectKey.parse(name)) for name in inventory.extensions]
 
 
 def _backup_repositories(inventory: AppInventory, context: Context) -> Iterator[str]:

@@ -250,7 +250,7 @@ class AppInventory:
     generated: tuple[str, ...] = ()  # "namespace/name" of the Secrets that would get new values from their controller on Talos
     healthy: tuple[tuple[str, str], ...] = ()  # "KIND/namespace/name" of a custom resource, and a condition that holds on K3s
     helm_charts: tuple[tuple[str, ...], ...] = ()  # for each HelmChart of K3s that deploys it: the same as a command of Helm
-    extensions: tuple[str, ...] = ()  # those of `objects` through which the API server calls the app. They are created when it runs
+    extensions: tuple[str, ...] = ()  # "KIND//name" of its webhook configurations and APIServices, which Talos gets only when it runs there
     operator_state: OperatorState = field(default_factory=OperatorState)
 
     def address_of(self, host: Host, side: str) -> str:

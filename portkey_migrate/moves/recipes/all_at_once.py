@@ -8,7 +8,6 @@ from dataclasses import replace
 
 from portkey_migrate.apps.fence import Fence, close_fence, objects_of_fence, open_fence, prepare_fence
 from portkey_migrate.apps.gitops import platforms
-from portkey_migrate.apps.objects.choice import copy_extensions
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
@@ -156,7 +155,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *(Fence("target", namespace, on=False) for namespace in fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, required_checks=volumes.has_disks(inventory), switchover=True),
             *addresses.after_start_without_source(inventory),
-            *copy_extensions(inventory),
+            *target.gitops.create_extensions(inventory),
             *([Check("database-is-complete")] if is_counted else []),
         ],
         "routed": [*ask_name_server(inventory), Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],

@@ -5,7 +5,6 @@ Its CronJobs are handed over last, in both directions, and are never active on b
 
 from portkey_migrate.apps.fence import open_fence, release_fence
 from portkey_migrate.apps.gitops import platforms
-from portkey_migrate.apps.objects.choice import copy_extensions
 from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import scale
@@ -38,7 +37,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *traffic.make_room("target"),
             *scale("target", serving, up=True),
             *traffic.beside_target(),
-            *copy_extensions(inventory),
+            *target.gitops.create_extensions(inventory),
             *ask_name_server(inventory, before_addresses_move=True),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
@@ -82,7 +81,7 @@ def _commit(inventory: AppInventory) -> list[Item]:
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:
-    source, _ = platforms.clusters_of(inventory.platforms)
+    source, target = platforms.clusters_of(inventory.platforms)
     (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
     return {
         "prepared": [
@@ -100,7 +99,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *ask_name_server(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *arrival.restore_own_images("source", inventory),
-            *undo(copy_extensions(inventory)),
+            *undo(target.gitops.create_extensions(inventory)),
             *undo(open_fence("target", always_fenced(inventory))),
             *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
             *arrival.carry_last_runs("source", inventory),

@@ -6,7 +6,6 @@ above it. Items that an app does not need, such as those for backups or an Ingre
 
 from portkey_migrate.apps.fence import close_fence, open_fence, prepare_closed_fence, prepare_fence, release_fence
 from portkey_migrate.apps.gitops import platforms
-from portkey_migrate.apps.objects.choice import copy_extensions
 from portkey_migrate.apps.objects.namespace import MakeNamespace, delete_namespace
 from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.operators.steps import carry_again, clear_statuses, with_state
@@ -155,7 +154,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *replication.promote(inventory, "target"),
             *replication.around_start(_start_target(inventory)),
             *traffic.after_start("target"),
-            *copy_extensions(inventory),
+            *target.gitops.create_extensions(inventory),
             *volumes.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
             *ask_name_server(inventory, before_addresses_move=True),
@@ -210,7 +209,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *replication.follow(inventory, "source"),
             *arrival.pull_on_source(inventory),
             *volumes.copy(inventory, "target", "again"),
-            *undo(copy_extensions(inventory)),
+            *undo(target.gitops.create_extensions(inventory)),
             *replication.around_stop(inventory, "target", traffic.stop("target", stop)),
             *(Check(check) for check in volumes.no_writer(inventory, "target")),
             *volumes.hand_over(inventory, "target"),

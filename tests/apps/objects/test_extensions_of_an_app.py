@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from portkey_migrate.apps.gitops.argocd.engine import ArgoCd
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Undo
 from portkey_migrate.inspection.assignment.reading import require_all_kinds
@@ -47,6 +48,17 @@ def test_rollback_deletes_an_extension_unless_the_move_has_recorded_it_with_the_
         return [state for state, items in states for item in items if isinstance(item, Undo) and item.step.name == f"object:target/{WEBHOOK}"]
 
     assert (undone_in(inventory), undone_in(replace(inventory, extensions=()))) == (["prepared"], ["planned"])
+
+
+def test_argo_cd_syncs_the_extensions_apart_from_the_other_objects(clusters):
+    service = {"kind": "Service", "namespace": "speedtest", "name": "speedtest"}
+    api = {"group": "apiregistration.k8s.io", "kind": "APIService", "name": "v1.speed.example"}
+    clusters.target.objects["Application", "argocd", "speedtest"]["status"]["resources"] = [service, api]
+    clusters.inventory = replace(clusters.inventory, extensions=(API,))
+    engine = ArgoCd("target")
+    steps = [*engine.create_app(clusters.inventory), *engine.create_extensions(clusters.inventory)]
+    assert [step.sent_only(clusters.context())["resources"] for step in steps] == [[service], [api]]
+    assert engine.create_extensions(replace(clusters.inventory, extensions=())) == []
 
 
 def test_silent_api_blocks_only_if_no_app_serves_it(clusters):

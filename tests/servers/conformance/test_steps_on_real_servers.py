@@ -49,7 +49,9 @@ from tests.servers.conformance.crds import DEFINITIONS
 from tests.servers.conformance.kubelet import AdminClient, Kubelet
 
 #: Steps of other systems, of kinds that these servers do not have, and for other apps.
-LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source", "safety-backup", "blocklist", "restore-point", "add-stand-ins"})
+LEFT_OUT = frozenset(
+    {"pause-sync", "staged-sync", "resume-sync", "sync-source", "sync-extensions", "safety-backup", "blocklist", "restore-point", "add-stand-ins"}
+)
 LEFT_OUT |= {"keep-connections"}  # it changes nothing on a cluster without Cilium
 LEFT_OUT |= {"placeholder", "end-placeholder"}  # they are for real kubelets, and the second takes the first back
 LEFT_OUT |= {"local-images", "own-images"}  # the same holds for these, which tests/e2e/areas/arrival/test_registry.py runs

@@ -28,7 +28,7 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
-from portkey_migrate.core.steps import Sharing, Step
+from portkey_migrate.core.steps import Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import object_if_served
@@ -128,7 +128,7 @@ def _is_not_taken_over(application: str, observed: Observation, context: Context
 
 
 class StagedSync(Step):
-    """Syncs the app's resources on the target once, except for those in `NOT_STAGED`. It is identified by a tag in the Application's `operation`.
+    """Syncs the app's resources on the target once, except for `NOT_STAGED` and `extensions`. A tag in the Application's `operation` identifies it.
 
     The same patch clears `operationState`, because fields of the previous operation could look like a success
     (facts/argo-cd#leftovers-of-the-last-operation).
@@ -189,7 +189,8 @@ class StagedSync(Step):
         return [resource for resource in self._staged(context) if resource["kind"] not in CONTAINERS]
 
     def _staged(self, context: Context) -> list[dict[str, Any]]:
-        return [resource for resource in self._resources(context) if resource["kind"] not in NOT_STAGED]
+        later = context.inventory.extensions if context.inventory is not None else ()
+        return [resource for resource in self._resources(context) if resource["kind"] not in NOT_STAGED and resource_name(resource) not in later]
 
     def _resources(self, context: Context) -> list[dict[str, Any]]:
         """Those that this app needs. An unknown custom resource that the plan does not list waits for the automatic sync."""
@@ -221,6 +222,23 @@ class StageBackup(StagedSync):
 
     def _staged(self, context: Context) -> list[dict[str, Any]]:
         return [resource for resource in self._resources(context) if resource["kind"] == "ReplicationSource"]
+
+
+class StageExtensions(StagedSync):
+    """Creates the app's webhook configurations and APIServices, when their server runs."""
+
+    kind = "sync-extensions"
+    name_format = "sync-extensions:target/{application}"
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        """Nothing for an Application without any: an empty selection would sync everything."""
+        return super().desired(observed, context) if self._staged(context) else {}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return ok(f"Application {self.application} has no webhook or APIService") if change.is_noop else super().verify(change, context)
+
+    def _staged(self, context: Context) -> list[dict[str, Any]]:
+        return [resource for resource in self._resources(context) if resource_name(resource) in inventory_of(context).extensions]
 
 
 def _ref(resource: dict[str, Any]) -> Ref:
@@ -277,6 +295,10 @@ class ArgoCd(GitOps):
         checks = _if_all_at_once("target-gitops-is-paused", inventory)
         copied = copy_objects(inventory) if inventory.applications else super().create_app(inventory)
         return [*checks, *copied, *(StagedSync(name) for name in inventory.applications)]
+
+    def create_extensions(self, inventory: AppInventory) -> list[Item]:
+        has_synced_ones = any(name not in inventory.objects for name in inventory.extensions)
+        return [*super().create_extensions(inventory), *(StageExtensions(name) for name in inventory.applications if has_synced_ones)]
 
     def create_backup(self, inventory: AppInventory) -> list[Item]:
         if not inventory.applications:

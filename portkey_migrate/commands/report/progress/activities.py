@@ -27,7 +27,7 @@ _STEPS = (
     (
         "Create its objects on Talos",
         "Delete its objects on Talos",
-        "object secret labelled-secret keep-values give-to-owner carry-status await-operators zone-files staged-sync link-top-folder",
+        "object secret labelled-secret keep-values give-to-owner carry-status await-operators zone-files staged-sync sync-extensions link-top-folder",
     ),
     ("Create its objects on Talos", "Delete its objects on Talos", "retain volume claim empty-claim missing-claim folder-volume folder-claim"),
     ("Create placeholders on Talos", "", "placeholder"),

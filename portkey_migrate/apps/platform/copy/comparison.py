@@ -124,7 +124,7 @@ def _absent(fates: Fates, on_talos: ClusterObjects | None) -> Iterator[ObjectKey
 
 def _missing(fates: Fates, on_talos: ClusterObjects | None, context: Context) -> Iterator[ObjectKey]:
     due = {*fates.to_copy} if is_platform_copied(context) else set()
-    if _is_overdue(COPY_WHAT_ACTS_OUTSIDE, context):
+    if COPY_WHAT_ACTS_OUTSIDE in context.plan.tasks and _is_overdue(COPY_WHAT_ACTS_OUTSIDE, context):
         due |= fates.last
     for key in _absent(fates, on_talos):
         way = fates.of(key).way

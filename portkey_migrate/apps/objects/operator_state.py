@@ -46,7 +46,8 @@ def lost_state(context: Context) -> Iterator[CheckResult]:
             what = f"{name} is written by an operator, and has other values on Talos: {listed(differing_keys(original, copy))}"
             yield report(context, "operator-state", [name], what, [*make_equal(original, copy, context)], subject=subject, cluster="both")
         elif what := _lost_status(key, original, copy, context):
-            again = [Fix("if K3s has changed it, prepare the app again", back_to_planned(subject))] if subject == context.subject else []
+            is_on_k3s = isinstance(found, AppInventory) and not context.migration.reached(subject, "started")
+            again = [Fix("if K3s has changed it, prepare the app again", back_to_planned(subject))] if is_on_k3s else []
             yield report(context, "operator-state", [name], f"{name} {what}", again, subject=subject, cluster="both")
 
 

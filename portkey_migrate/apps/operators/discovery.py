@@ -17,7 +17,8 @@ from portkey_migrate.inspection.objects.object_rules import is_unknown
 def state_of_app(assigned: AssignedApp, assignment: Assignment) -> OperatorState:
     """A ConfigMap of an app is left to its operator, which renders it for the stopped copy and again for the running one."""
     moving = {*assigned.owned, *assigned.shared}
-    secrets = {key for key in (*moving, *assigned.created) if key.kind == "Secret"}
+    namespaces = {key.namespace for key in (*moving, *assignment.platform)}  # an owner without one can have Secrets where Talos has none yet
+    secrets = {key for key in (*moving, *assigned.created) if key.kind == "Secret" and key.namespace in namespaces}
     pairs = (pair for pair in _with_owners(secrets, assignment) if _is_of_an_unknown_operator(pair[1]) and assignment.index.top(pair[1]) in moving)
     return _state(pairs, moving, assignment)
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from portkey_migrate.apps.operators.discovery import state_of_copies
+from portkey_migrate.apps.operators.discovery import state_of_app, state_of_copies
 from portkey_migrate.apps.platform.copy.task import COPY_PLATFORM_TASK
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.inspection.assignment.reading import read_assignment
-from tests.support.manifests import manifest, workload
+from tests.support.manifests import manifest, of_release, workload
 from tests.support.two_clusters import TwoClusters
 
 KEYRING = "Keyring.lock.example.org/wiki/wiki"
@@ -36,6 +36,14 @@ def test_task_leaves_alone_what_talos_had_before():
 @pytest.mark.parametrize("owner", ["Certificate/wiki/wiki", "Grant.k8s.mariadb.com/wiki/wiki"])
 def test_known_product_writes_its_own_status_and_references(owner):
     assert not state_of_task(with_owner(owner), owner, SECRET)
+
+
+def test_app_brings_no_secret_into_the_namespace_of_another_app():
+    resource = manifest("Vault.lock.example.org//wiki", **of_release("wiki", "wiki"))
+    secrets = [manifest(f"Secret/{namespace}/key", owner=resource) for namespace in ("wiki", "blog")]
+    clusters = TwoClusters([workload("Deployment/wiki/wiki", **of_release("wiki", "wiki")), resource, *secrets], [])
+    assignment = read_assignment(clusters.context())
+    assert state_of_app(assignment.apps["wiki"], assignment).settings == [SECRET]
 
 
 def steps(*objects, state=STATE):

@@ -24,6 +24,15 @@ class Home(OwnClusters):
         self.migrate(f"init --source-context {self.source.name} --target-context {self.target.name}")
         carry_all_components(self)
 
+    def go_on(self, command):
+        """The operator of the Workspaces writes `Ready` only together with a new ID, so a Workspace with the ID of K3s never gets it."""
+        said = self.do(command, status=None)
+        if "✖ PKM-" not in said:
+            return said
+        assert "no controller has reported on it" in said
+        assert all(loss.endswith(":unhealthy") for loss in self.accept_losses(said))
+        return self.go_on(command)
+
 
 @pytest.fixture
 def home(tmp_path, installed, site):
@@ -91,9 +100,9 @@ def test_operators_find_their_keys_and_ids_on_talos(home):
     assert state_of_the_apps(home.source) == of_the_apps
 
     for app in ("ledger", "editor"):
-        home.do(f"advance app {app} --to protected")
+        home.go_on(f"advance app {app} --to protected")
     assert (state_of_the_platform(home.target), state_of_the_apps(home.target)) == (of_the_platform, of_the_apps)
     home.site.set_addresses(["ledger.home.arpa", "editor.home.arpa"], home.target.machine.address)
-    home.advance_until("migrate finish")
-    home.do("finish")
+    assert any("migrate finish" in home.go_on("advance --once") for _ in range(20))
+    home.go_on("finish")
     assert home.faults() == []

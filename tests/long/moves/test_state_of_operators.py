@@ -1,4 +1,4 @@
-"""An app's generated Secret and the ID in a `status` arrive. The tests act as the operator of a kind that `migrate` does not know."""
+"""A generated Secret and the ID in a `status` arrive. The tests act as the operator of a kind that `migrate` does not know."""
 
 import base64
 
@@ -8,12 +8,13 @@ from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.objects import kinds
 from portkey_migrate.lab.platform.components import definition_of
 from portkey_migrate.lab.worlds import catalog
-from tests.long.moves.owner import K3S, TALOS, owner_of
+from tests.long.moves.owner import K3S, TALOS, Owner, owner_of
 from tests.support.homes import answer
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 
 KIND = kinds.Kind("Keyring", "lock.example.org", "v1", "keyrings", ("status",), crd=True)
+OF_THE_PLATFORM = "keys"
 KEY = {"key": base64.b64encode(b"generated-on-k3s").decode()}
 OTHER_KEY = {"key": base64.b64encode(b"generated-on-talos").decode()}
 STATUS = {"id": "given-on-k3s"}
@@ -32,10 +33,12 @@ def owner(request, tmp_path, monkeypatch):
         simulation = make(*arguments)
         for side in (K3S,) if options else (K3S, TALOS):
             simulation.store.create(side, "CustomResourceDefinition", definition_of("Keyring"), INITIAL_WRITER)
-        resource = {"metadata": {"name": "vault", "namespace": app}, "spec": {}}
-        resource = simulation.store.create(K3S, "Keyring", resource | {"status": STATUS | {"ready": True}}, INITIAL_WRITER)
-        metadata = {"name": "vault", "namespace": app, "ownerReferences": [reference_to(resource)]}
-        simulation.store.create(K3S, "Secret", {"metadata": metadata, "type": "Opaque", "data": KEY}, INITIAL_WRITER)
+        simulation.store.create(K3S, "Namespace", {"metadata": {"name": OF_THE_PLATFORM}, "status": {"phase": "Active"}}, INITIAL_WRITER)
+        for namespace in (app, OF_THE_PLATFORM):
+            resource = {"metadata": {"name": "vault", "namespace": namespace}, "spec": {}, "status": STATUS | {"ready": True}}
+            resource = simulation.store.create(K3S, "Keyring", resource, INITIAL_WRITER)
+            metadata = {"name": "vault", "namespace": namespace, "ownerReferences": [reference_to(resource)]}
+            simulation.store.create(K3S, "Secret", {"metadata": metadata, "type": "Opaque", "data": KEY}, INITIAL_WRITER)
         return simulation
 
     monkeypatch.setattr(catalog, "make", with_operator)
@@ -104,3 +107,13 @@ def test_state_comes_from_the_export_in_an_all_at_once_migration(owner):
             break
         owner.expect(0, "advance --once -y --confirm home")
     assert on_talos(owner) == (STATUS, KEY)
+    assert on_talos(Owner(owner.operator, OF_THE_PLATFORM)) == (STATUS, KEY)
+
+
+def test_killed_copy_of_the_platform_replaces_the_state_of_a_faster_operator(owner):
+    platform = Owner(owner.operator, OF_THE_PLATFORM)
+    copy = "advance task copy-platform -y --confirm home"
+    owner.operator.kill(*copy.split(), when=lambda: platform.get(TALOS, "Keyring", "vault"))
+    act_as_the_operator(platform)
+    owner.expect(0, copy)
+    assert on_talos(platform) == (STATUS, KEY)

@@ -1,5 +1,6 @@
 """`copy-platform` between two real API servers gives an unknown operator its Secret and its `status`. The test acts as that operator."""
 
+import base64
 import json
 import socket
 from copy import deepcopy
@@ -7,21 +8,25 @@ from copy import deepcopy
 import pytest
 
 from portkey_migrate.core.cluster.managed_fields import has_fields_to_return
-from tests.servers.conformance.test_copied_platform import COPY, DEFINITION, KETTLE, NAMESPACE, apply, manifest, owner, state, write_plan
+from tests.servers.conformance.test_copied_platform import COPY, DEFINITION, KETTLE, NAMESPACE, SECRET, apply, manifest, owner, state, write_plan
 
 __all__ = ["owner"]
 
 STATUS = {"id": "id-of-k3s", "ready": True, "observedGeneration": 1, "conditions": [{"type": "Heated", "status": "True"}]}
 KEY = {"key": "a2V5LW9mLWszcw=="}
 
+CERTIFICATE = SECRET | {"data": {"key": base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()}}
+LOGIN = SECRET | {"data": {"key": "bG9naW4="}}
 
-def define(owner, *, subresource=True, required=()):
+
+def define(owner, *, subresource=True, required=(), secret=CERTIFICATE):
+    """`secret`: that of the operator. With a login it can act outside, so its Kettles come with the last task."""
     definition = deepcopy(DEFINITION)
     version = definition["spec"]["versions"][0]
     version["subresources"] = {"status": {}} if subresource else {}
     fields = {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "required": [*required]}
     version["schema"]["openAPIV3Schema"]["properties"]["status"] = fields
-    apply(owner, "source", definition)
+    apply(owner, "source", definition, secret)
 
 
 def read(owner, side, name):
@@ -74,19 +79,23 @@ def test_operator_finds_its_state_also_if_it_is_faster_in_a_repetition(owner, su
     assert b"id-of-k3s" not in stored
 
 
-def test_status_that_talos_refuses_is_named_and_arrives_when_the_operator_has_written_its_own(owner):
-    define(owner, required=["ready"])
+def test_last_task_names_a_status_that_talos_refuses_and_sends_it_when_the_operator_has_written_its_own(owner):
+    define(owner, required=["ready"], secret=LOGIN)
     operate(owner, "source", "kitchen", STATUS, KEY)
     write_plan(owner)
-    said = owner.migrate(COPY, status=6)
+    owner.edit("2-end.yaml", {"goal": "K3s can end", "do": [{"task": "copy-what-acts-outside"}]})
+    owner.migrate(COPY)
+    last = "advance task copy-what-acts-outside"
+    said = owner.migrate(last, status=None, answer=lambda _: "y")
     assert f"Kettle/{NAMESPACE}/kitchen cannot get status.id on Talos" in said
     assert f":operator-state:Kettle/{NAMESPACE}/kitchen" in said
-    operate(owner, "target", "kitchen", {"ready": False}, KEY)
-    owner.migrate(COPY)
+    operate(owner, "target", "kitchen", {"ready": False}, {"key": "bmV3"})
+    owner.migrate(last, answer=lambda _: "y")
     assert on_talos(owner, "kitchen") == ({"id": "id-of-k3s", "ready": False}, KEY)
 
 
 def test_webhook_that_is_down_costs_no_object_its_field_managers(owner):
+    define(owner)
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         webhook = {

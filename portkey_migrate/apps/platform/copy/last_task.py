@@ -1,7 +1,7 @@
 """The task that copies, when K3s is about to end, the objects with which both clusters would act on an outside system."""
 
 from portkey_migrate.apps.copies.platform_records import read_records
-from portkey_migrate.apps.platform.copy.task import COPY_PLATFORM_TASK
+from portkey_migrate.apps.platform.copy.task import COPY_PLATFORM_TASK, operator_state_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Check, Confirm, Recipe
 from portkey_migrate.core.model import Task
@@ -18,9 +18,12 @@ _SHOWN = 8
 
 def objects_of_task(context: Context) -> CopiedObjects:
     """Those that Talos lacks, or has from an earlier run. GitOps can have created the others."""
-    last = read_fates(context).last
+    fates = read_fates(context)
+    records = read_records(context)
+    last = fates.last
     missing = last.difference(read_cluster(context, "target")) if last and context.has_target else last
-    return CopiedObjects(in_order(sorted(map(str, missing | last.intersection(read_records(context).copies)))))
+    keys = missing | last.intersection((*records.copies, *records.unrecorded))
+    return CopiedObjects(in_order(sorted(map(str, keys))), operator_state=operator_state_of(keys, fates, records, context))
 
 
 def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
@@ -29,7 +32,8 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
     keys = [key._replace(kind=short_kind(key)) for key in map(ObjectKey.parse, found.objects)]
     names = listed([key.as_in_plans for key in keys if key.kind not in ("Secret", "ConfigMap")] or [key.as_in_plans for key in keys], _SHOWN)
     question = f"Both clusters will act on {names} until K3s is off. To give one up, add it to `leave-behind.objects`. Copy them now?"
-    return {"done": [Confirm(question), *(item for item in COPY_PLATFORM_TASK.forward(task, found)["done"] if not isinstance(item, Check))]}
+    items = COPY_PLATFORM_TASK.forward(task, found)["done"]
+    return {"done": [Confirm(question), *(item for item in items if item != Check("platform-can-be-copied"))]}
 
 
 COPY_WHAT_ACTS_OUTSIDE_TASK = Method(

@@ -25,6 +25,7 @@ from portkey_migrate.core.items import Check, Item, Recipe
 from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.inspection.assignment.api_calls import WEBHOOK_CONFIGURATIONS
@@ -53,13 +54,17 @@ def objects_of_task(context: Context) -> CopiedObjects:
     fates = read_fates(context)
     keys = _without_overtaken_revisions(fates.to_copy, fates, context) | ({COREFILE} if _adds_dns(fates) else set())
     records = read_records(context)
-    unfinished = keys & {*records.unreturned, *records.unrecorded}
     if context.migration.reached(context.subject, "done"):
-        keys = pending_objects(fates, records, context) | unfinished
+        keys = pending_objects(fates, records, context).union(keys & {*records.unreturned, *records.unrecorded})
         keys |= {COREFILE} if CUSTOM_DNS in keys else set()
     later = {*_with_generated_values(keys, fates), *_converted_by_webhooks(keys, context)}
-    new = keys.difference(read_cluster(context, "target") if context.has_target else ()) | unfinished
-    return CopiedObjects(_in_order(keys - later), later=_in_order(later), operator_state=state_of_copies(fates.to_copy, new, fates.assignment))
+    return CopiedObjects(_in_order(keys - later), later=_in_order(later), operator_state=operator_state_of(keys, fates, records, context))
+
+
+def operator_state_of(keys: set[ObjectKey], fates: Fates, records: Records, context: Context) -> OperatorState:
+    """Of those among the objects of a run that Talos lacks, or that an earlier run has not finished."""
+    finished = set(read_cluster(context, "target") if keys and context.has_target else ()).difference(records.unreturned, records.unrecorded)
+    return state_of_copies(fates.to_copy | fates.last, keys - finished, fates.assignment)
 
 
 def pending_objects(fates: Fates, records: Records, context: Context) -> set[ObjectKey]:

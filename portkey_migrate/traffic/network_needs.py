@@ -24,7 +24,7 @@ from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.cluster_networks import FIXED_PLACES, services_of
 from portkey_migrate.inspection.network.network_policies import peers
-from portkey_migrate.inspection.workloads.known_programs import is_only_a_client
+from portkey_migrate.inspection.workloads.single_programs import is_only_a_client
 from portkey_migrate.traffic.addresses.checks import dropped_by_cilium
 from portkey_migrate.traffic.addresses.closed_ports import closed_ports
 from portkey_migrate.traffic.addresses.pools import ipv4_network

@@ -13,7 +13,7 @@ from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.reading import read_assignment
-from portkey_migrate.inspection.workloads.known_programs import is_tunnel
+from portkey_migrate.inspection.workloads.single_programs import is_tunnel
 
 _CONTROLLERS = ("traefik", "ingress-nginx", "nginx-ingress", "haproxy-ingress", "envoy", "contour")
 _CASE = "test_own_cluster.py::test_no_user_behind_a_tunnel_gets_404"

@@ -19,7 +19,7 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.inspection.nodes.node_liveness import on_lost_nodes
 from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.inspection.storage.nfs import share_of, shares_of_pod
-from portkey_migrate.inspection.workloads.known_programs import why_single
+from portkey_migrate.inspection.workloads.single_programs import why_single
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: Reading the inventory refuses `hostPath`. The claim of an `ephemeral` volume is deleted with its Pod.

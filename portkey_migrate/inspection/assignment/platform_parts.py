@@ -19,7 +19,7 @@ from portkey_migrate.inspection.assignment.deployers import K3S_CHART, Deployers
 from portkey_migrate.inspection.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, ObjectMeta, Pods, short_kind
 from portkey_migrate.inspection.assignment.references import References, subjects_of
 from portkey_migrate.inspection.assignment.rights import rights_to_write
-lazy from portkey_migrate.inspection.workloads.known_programs import why_single
+from portkey_migrate.inspection.workloads.single_programs import why_single
 
 #: Products that are installed beside apps, in the release of a monitoring stack. Their neighbours are no platform because of them.
 _BESIDE_APPS = frozenset({"prometheus-operator", "kube-state-metrics", "node-exporter", "agent", "prometheus"})

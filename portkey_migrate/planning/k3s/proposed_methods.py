@@ -19,7 +19,7 @@ from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.inspection.nodes.machine_data import data_folders, only_node, single_files
 from portkey_migrate.inspection.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.inspection.storage.ways import Ways, storage_of
-from portkey_migrate.inspection.workloads.known_programs import SINGLE, why_single
+from portkey_migrate.inspection.workloads.single_programs import SINGLE, why_single
 
 _SINGLE_KINDS = {"Alertmanager": SINGLE["alertmanager"], "AutoscalingRunnerSet": SINGLE["actions-runner"]}
 

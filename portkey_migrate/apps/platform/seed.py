@@ -69,6 +69,8 @@ class _CopySelected(CopyOfTask):
 
 
 class SeedSecret(StepOnSecret, _CopySelected):
+    """Copies a Secret, and refuses if Talos has its own with other values."""
+
     kind = "seed-secret"
 
     def refuse_own_object(self, original: Object, own: Object, context: Context) -> None:
@@ -76,6 +78,8 @@ class SeedSecret(StepOnSecret, _CopySelected):
 
 
 class SeedConfigMap(_CopySelected):
+    """Copies a ConfigMap for a `seed-*` task, and refuses if Talos has its own with other values."""
+
     kind = "seed-config-map"
     name_format = "config-map:target/{namespace}/{config_map}"
     namespace: str

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.lab.commands.catalog import COMMANDS
 from portkey_migrate.systems.talos.signing_key import issuer_in, with_key
 from tests.homes.test_protections import STRATEGIES, accept, add_patch, refusal
@@ -127,8 +128,10 @@ def test_new_talos_gets_the_issuer_and_an_earlier_plan_gets_the_lines(load, all_
     assert refusal(home, SIGNS) is None
 
     (home.folder / PATCH).write_text("machine: {}\n")
+    home.ssh = lambda _machine, line: CommandResult(1, "", "Permission denied") if "service.key" in line else None
     result = refusal(home, SIGNS)
     assert (result["verdict"], f"Deployment uploads has a token for {CLOUD}" in result["why"]) == ("block", True)
+    home.ssh = lambda _machine, _line: None
     add_patch(home, result["fix"].partition("K3s:\n")[2].partition("or accept")[0])
     assert refusal(home, SIGNS) is None
 

@@ -102,7 +102,7 @@ def talos_signs_like_k3s(context: Context) -> CheckResult:
     logins = _logins(context, signer)
     if not logins:
         return ok("no token for an audience outside the cluster was found")
-    difference = (_published_difference(context) if context.has_target else _planned_difference(context, signer)) or _later_issuer(context, signer)
+    difference = (_published_difference(context) or _other_issuer(context, signer)) if context.has_target else _planned_difference(context, signer)
     if difference is None:
         return ok(f"the signing key and the issuer {signer.issuer} are the same for Talos")
     results = (
@@ -144,6 +144,8 @@ def _trust_talos(context: Context) -> list[Fix]:
 def _planned_difference(context: Context, signer: Signer) -> _Difference | None:
     if signer.is_external:
         return _Difference("K3s has its signing key in another program", _trust_talos(context))
+    if difference := _other_issuer(context, signer):  # first, so that an owner who accepts the loss needs no login on the server
+        return difference
     file = _key_file(context)
     if talos_of(context).gets_the_key(file, [documents_of(node, context.plan) for node in _control_planes(context)]):
         return None
@@ -152,10 +154,10 @@ def _planned_difference(context: Context, signer: Signer) -> _Difference | None:
     return _Difference("the secrets of Talos have another signing key", [Fix(f"{advice}, and generate your own configurations again")])
 
 
-def _later_issuer(context: Context, signer: Signer) -> _Difference | None:
+def _other_issuer(context: Context, signer: Signer) -> _Difference | None:
     """Each control plane issues tokens, so one with another issuer would break a part of the logins."""
     others = [node.name for node in _control_planes(context) if signing_key.issuer_in(documents_of(node, context.plan)) != signer.issuer]
     if not others:
         return None
-    advice = FileEdit("put this into a file of `target.machines.patches` in phases/migration.yaml. Talos then also gets the signing key of K3s:")
+    advice = FileEdit("put this into a file of `target.machines.patches` in phases/migration.yaml. New secrets then get the signing key of K3s:")
     return _Difference(f"the plan does not give {listed(others)} the issuer of K3s", [advice, *patch_lines(signing_key.patch(signer.flags))])

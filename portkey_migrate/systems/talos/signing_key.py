@@ -7,10 +7,10 @@ import base64
 import re
 from collections.abc import Mapping, Sequence
 
-import yaml
 lazy from cryptography.exceptions import UnsupportedAlgorithm
 lazy from cryptography.hazmat.primitives import serialization
 
+from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.model import value_at
 from portkey_migrate.systems.k3s.token_signer import ISSUER
 from portkey_migrate.systems.talos.documents import Document, documents
@@ -36,7 +36,7 @@ def with_key(secrets: str, key: str) -> str:
     """The output of `talosctl gen secrets` with another key."""
     (bundle,) = documents(secrets)
     bundle["certs"]["k8sserviceaccount"] = {"key": base64.b64encode(key.encode()).decode()}
-    return yaml.safe_dump(bundle, sort_keys=False)
+    return yaml_writer.document(bundle)
 
 
 def key_in(found: Sequence[Document]) -> str | None:

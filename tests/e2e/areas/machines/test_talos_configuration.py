@@ -7,6 +7,8 @@ from dataclasses import replace
 
 import pytest
 import yaml
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import rsa
 
 from portkey_migrate.commands.session.talos import write_folder
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
@@ -16,13 +18,15 @@ from portkey_migrate.machines.talos.links import BOND_LINES, VLAN_LINES
 from portkey_migrate.machines.talos.patch_files import Machine
 from portkey_migrate.machines.talos.steps import MakeSecrets
 from portkey_migrate.moves import registry
-from portkey_migrate.systems.talos import existing_volumes, longhorn_disks, network
+from portkey_migrate.systems.k3s.token_signer import signer_of
+from portkey_migrate.systems.talos import existing_volumes, longhorn_disks, network, signing_key
 from portkey_migrate.systems.talos.configuration import Setup, installer_of
 from portkey_migrate.systems.talos.install_disk import own_install
 from tests.e2e import programs
 from tests.e2e.talos_page import by_name, follow
 from tests.machines.talos.conftest import Home
 from tests.support.demanding_app import all_at_once, first_yaml, home_with, setting
+from tests.support.tokens import ISSUER, private_key
 from tests.support.tuned_machine import written_patches
 
 pytestmark = pytest.mark.world("subprocess")
@@ -158,6 +162,18 @@ def test_vlans_and_flags_of_k3s_are_valid(operator):
     assert made["machine"]["cluster"]["apiServer"]["extraArgs"]["oidc-username-prefix"] == "-"
     assert made["machine"]["machine"]["kubelet"]["extraConfig"] == {"allowedUnsafeSysctls": ["net.ipv4.ip_forward"]}
     assert (made["VLANConfig"]["parent"], made["DHCPv4Config"]["name"]) == ("net0", "vlan30")
+
+
+@pytest.mark.parametrize("key", [rsa.generate_private_key(65537, 2048), None], ids=["RSA", "ECDSA"])
+def test_signing_key_and_issuer_of_k3s_are_valid(operator, key):
+    """The owner's own key can be in PKCS #8."""
+    pem = signing_key.first_key(private_key(key, serialization.PrivateFormat.PKCS8))
+    operator.run(MakeSecrets())
+    secrets = operator.credentials / "secrets.yaml"
+    secrets.write_text(signing_key.with_key(secrets.read_text(), pem))
+    patch(operator, signing_key.patch(signer_of({}).flags))
+    made = [generated(operator)["machine"]]
+    assert (validated(operator).message, signing_key.key_in(made) == pem, signing_key.issuer_in(made)) == ("valid for metal2", True, ISSUER)
 
 
 @pytest.mark.parametrize("lines", [BOND_LINES, VLAN_LINES], ids=["bond", "vlan"])

@@ -48,6 +48,10 @@ class Migration(ABC):
         """The inventories of all transitions of a subject that were not refused, the oldest first."""
         return ()
 
+    def rows_since_done(self, subject: str) -> Sequence[Any]:
+        """The attempted rows of a subject since it has last completed a transition forward."""
+        return ()
+
     @abstractmethod
     def expected(self, subject: str) -> Inventory | None:
         """The recorded inventory, or that on K3s for a subject that was not begun. Can raise `Blocked`."""

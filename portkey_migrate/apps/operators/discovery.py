@@ -19,7 +19,7 @@ def state_of_app(assigned: AssignedApp, assignment: Assignment) -> OperatorState
     moving = {*assigned.owned, *assigned.shared}
     namespaces = {key.namespace for key in (*moving, *assignment.platform)}  # an owner without one can have Secrets where Talos has none yet
     secrets = {key for key in (*moving, *assigned.created) if key.kind == "Secret" and key.namespace in namespaces}
-    pairs = (pair for pair in _with_owners(secrets, assignment) if _is_of_an_unknown_operator(pair[1]) and assignment.index.top(pair[1]) in moving)
+    pairs = (pair for pair in _with_owners(secrets, assignment) if is_of_an_unknown_operator(pair[1]) and assignment.index.top(pair[1]) in moving)
     return _state(pairs, moving, assignment)
 
 
@@ -36,7 +36,7 @@ def is_named_by(reference: Object, owner: ObjectKey) -> bool:
 
 
 def _state(pairs: Iterable[tuple[ObjectKey, ObjectKey]], copied: Iterable[ObjectKey], assignment: Assignment) -> OperatorState:
-    with_status = (key for key in copied if _is_of_an_unknown_operator(key) and carried_status(assignment.objects.get(key)))
+    with_status = (key for key in copied if is_of_an_unknown_operator(key) and carried_status(assignment.objects.get(key)))
     return OperatorState(tuple(sorted((str(setting), str(owner)) for setting, owner in pairs)), tuple(sorted(map(str, with_status))))
 
 
@@ -52,7 +52,7 @@ def _with_owners(settings: Iterable[ObjectKey], assignment: Assignment) -> Itera
                 yield key, owner
 
 
-def _is_of_an_unknown_operator(key: ObjectKey) -> bool:
+def is_of_an_unknown_operator(key: ObjectKey) -> bool:
     return is_unknown(key.kind) and not is_kubernetes_group(group_and_kind(key.kind)[0]) and not _has_a_product(key)
 
 

@@ -5,7 +5,11 @@ from typing import Any
 
 from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.objects.ownership import NOBODY, RETURNED, ReturnFields
+from portkey_migrate.apps.operators.discovery import is_of_an_unknown_operator
+from portkey_migrate.apps.operators.steps import carry_again, with_state
+from portkey_migrate.apps.platform.copy.operator_state import operator_state_of
 from portkey_migrate.apps.platform.copy.steps import CopyOfTask, OfPlatform, records_of_earlier_runs
 from portkey_migrate.apps.platform.custom_dns import AddCustomDns, RestartCoreDns
 from portkey_migrate.apps.secrets.sealing_keys import ReadSealingKeys
@@ -17,6 +21,7 @@ from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.items import Recipe
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, COPY_WHAT_ACTS_OUTSIDE, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
@@ -134,9 +139,10 @@ def selections_of_finished_tasks(context: Context) -> dict[ObjectKey, Task]:
 
 
 def find(method: str, context: Context) -> CopiedObjects | None:
-    """The objects that a task copies. None: the task copies nothing."""
+    """The objects that a task copies. None: the task copies nothing, or the plan says all about its objects."""
     if method not in _SELECTIONS:
-        return None
+        keys = [*map(ObjectKey.parse, context.task.copies)] if context.task is not None else []
+        return CopiedObjects((), operator_state=operator_state_of(keys, context)) if any(map(is_of_an_unknown_operator, keys)) else None
     found = tuple(map(str, objects_of(Task(method, method), context)))
     if not found:
         raise Blocked(f"{method} finds nothing to copy on K3s")
@@ -209,11 +215,14 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
     keys = [*map(ObjectKey.parse, selected if task.method in _SELECTIONS else task.copies)]
     namespaces = sorted({key.namespace for key in keys} - {""})
     with_generators = {key.namespace for key in keys if key.kind == EXTERNAL_SECRET}
+    state = found.operator_state if found is not None else OperatorState()
     return {
         "done": [
             *map(MakeNamespace, namespaces),
-            *(_copy_step(key, task) for key in keys),
+            *with_state([_copy_step(key, task) for key in keys], state),
             *(KeepValues(key.namespace, key.name) for key in keys if key.kind == "Secret" and key.namespace in with_generators),
+            *carry_again(state),
+            *compare_state(state),
             *(ReturnFields("target", "Namespace", "", namespace) for namespace in namespaces),
             *map(_return_step, keys),
             *([ReadSealingKeys()] if task.method == GITOPS_KEYS else []),

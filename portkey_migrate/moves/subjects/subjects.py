@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.apps.gitops import platforms
@@ -333,6 +334,11 @@ class _RecordedMigration(Migration):
         kind = kinds.by_name(subject.partition("/")[0])
         found = (kind.restore(move.found) for move in self._subjects.journal.transitions(subject) if move.outcome != "blocked")
         return [inventory for inventory in found if inventory is not None]
+
+    def rows_since_done(self, subject: str) -> Sequence[Row]:
+        journal = self._subjects.journal
+        moves = takewhile(lambda move: (move.direction, move.outcome) != ("forward", "done"), reversed(journal.transitions(subject)))
+        return [row for move in moves for row in journal.rows(move.id) if row.attempt]
 
     def expected(self, subject: str) -> Inventory | None:
         return self._source().context(self._subjects.find(subject)).subject_inventory

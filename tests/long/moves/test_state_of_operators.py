@@ -117,3 +117,22 @@ def test_killed_copy_of_the_platform_replaces_the_state_of_a_faster_operator(own
     act_as_the_operator(platform)
     owner.expect(0, copy)
     assert on_talos(platform) == (STATUS, KEY)
+
+
+def test_copy_that_is_in_use_keeps_its_state_when_a_failed_repetition_is_taken_up(owner):
+    platform = Owner(owner.operator, OF_THE_PLATFORM)
+    copy = "advance task copy-platform -y --confirm home"
+    owner.expect(0, copy)
+    act_as_the_operator(platform)
+    platform.patch(K3S, "Keyring", "vault", spec={"size": 2})
+    owner.operator.kill(*copy.split(), when=lambda: platform.get(TALOS, "Keyring", "vault").get("spec"))
+    owner.expect(0, "rollback task copy-platform -y")
+    owner.expect(0, copy)
+    assert on_talos(platform) == ({"id": "given-on-talos"}, OTHER_KEY)
+
+
+def test_resource_in_the_copies_of_a_task_gets_its_state(owner):
+    task = f"{{task: copy-keys, copies: [Secret/{OF_THE_PLATFORM}/vault, Keyring.{KIND.group}/{OF_THE_PLATFORM}/vault]}}"
+    (owner.operator.home / "phases" / "9-keys.yaml").write_text(f"goal: Talos has the keys\ndo: [{task}]\n")
+    owner.expect(0, "advance task copy-keys -y --confirm home")
+    assert on_talos(Owner(owner.operator, OF_THE_PLATFORM)) == (STATUS, KEY)

@@ -1,7 +1,8 @@
 """The task that copies, when K3s is about to end, the objects with which both clusters would act on an outside system."""
 
 from portkey_migrate.apps.copies.platform_records import read_records
-from portkey_migrate.apps.platform.copy.task import COPY_PLATFORM_TASK, operator_state_of
+from portkey_migrate.apps.platform.copy.operator_state import operator_state_of
+from portkey_migrate.apps.platform.copy.task import COPY_PLATFORM_TASK
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Check, Confirm, Recipe
 from portkey_migrate.core.model import Task
@@ -18,12 +19,11 @@ _SHOWN = 8
 
 def objects_of_task(context: Context) -> CopiedObjects:
     """Those that Talos lacks, or has from an earlier run. GitOps can have created the others."""
-    fates = read_fates(context)
     records = read_records(context)
-    last = fates.last
+    last = read_fates(context).last
     missing = last.difference(read_cluster(context, "target")) if last and context.has_target else last
     keys = missing | last.intersection((*records.copies, *records.unrecorded))
-    return CopiedObjects(in_order(sorted(map(str, keys))), operator_state=operator_state_of(keys, fates, records, context))
+    return CopiedObjects(in_order(sorted(map(str, keys))), operator_state=operator_state_of(keys, context))
 
 
 def _forward(task: Task, found: CopiedObjects | None) -> Recipe:

@@ -10,8 +10,8 @@ from portkey_migrate.apps.copies.platform_records import Drift, Records, drift_o
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.objects.ownership import ReturnFields
-from portkey_migrate.apps.operators.discovery import state_of_copies
 from portkey_migrate.apps.operators.steps import carry_again, with_state
+from portkey_migrate.apps.platform.copy.operator_state import operator_state_of
 from portkey_migrate.apps.platform.copy.pod_webhooks import AwaitPodWebhooks
 from portkey_migrate.apps.platform.copy.steps import AwaitPods, AwaitWebhooks, CopyAsItRuns, MakeNamespaceOfComponents, ReturnFieldsOfDefinition
 from portkey_migrate.apps.platform.custom_dns import COREFILE, AddCustomDns, RestartCoreDns, edits_of, has_own_dns, lacking
@@ -25,7 +25,6 @@ from portkey_migrate.core.items import Check, Item, Recipe
 from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
-from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.inspection.assignment.api_calls import WEBHOOK_CONFIGURATIONS
@@ -53,18 +52,12 @@ def objects_of_task(context: Context) -> CopiedObjects:
     require_all_kinds(context)
     fates = read_fates(context)
     keys = _without_overtaken_revisions(fates.to_copy, fates, context) | ({COREFILE} if _adds_dns(fates) else set())
-    records = read_records(context)
     if context.migration.reached(context.subject, "done"):
+        records = read_records(context)
         keys = pending_objects(fates, records, context).union(keys & {*records.unreturned, *records.unrecorded})
         keys |= {COREFILE} if CUSTOM_DNS in keys else set()
     later = {*_with_generated_values(keys, fates), *_converted_by_webhooks(keys, context)}
-    return CopiedObjects(_in_order(keys - later), later=_in_order(later), operator_state=operator_state_of(keys, fates, records, context))
-
-
-def operator_state_of(keys: set[ObjectKey], fates: Fates, records: Records, context: Context) -> OperatorState:
-    """Of those among the objects of a run that Talos lacks, or that an earlier run has not finished."""
-    finished = set(read_cluster(context, "target") if keys and context.has_target else ()).difference(records.unreturned, records.unrecorded)
-    return state_of_copies(fates.to_copy | fates.last, keys - finished, fates.assignment)
+    return CopiedObjects(_in_order(keys - later), later=_in_order(later), operator_state=operator_state_of(keys, context))
 
 
 def pending_objects(fates: Fates, records: Records, context: Context) -> set[ObjectKey]:

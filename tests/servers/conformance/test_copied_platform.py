@@ -151,3 +151,22 @@ def test_older_objects_of_talos_stop_the_copy_until_their_remedies_are_followed(
     said = owner.migrate(COPY, status=6)
     assert "does not know spec.lid" in said
     assert "198.51.100.0" not in said
+
+
+def test_task_with_copies_refuses_another_secret_and_follows_k3s(owner):
+    named = [found for found in OBJECTS if found["kind"] not in ("Deployment", "Kettle")]
+    copies = ["/".join((found["kind"], *([] if found["kind"].startswith("Cluster") else [NAMESPACE]), found["metadata"]["name"])) for found in named]
+    copies += [f"CustomResourceDefinition/{DEFINITION['metadata']['name']}", f"Kettle.tea.example.org/{NAMESPACE}/kitchen"]
+    secret = f"kubectl --context=target -n {NAMESPACE} get secret/kettle-tls --output=jsonpath={{.data}}"
+    apply(owner, "target", manifest("v1", "Namespace", NAMESPACE), SECRET | {"data": {"key": "b2xkZXI="}})
+    write_plan(owner)
+
+    assert "has a different value on Talos" in owner.advance({"task": "copy-kettle", "copies": copies}, status=None)
+    owner.run(f"kubectl --context=target -n {NAMESPACE} delete secret/kettle-tls")
+    owner.migrate("advance task copy-kettle --yes")
+    assert json.loads(owner.run(secret)) == SECRET["data"]
+
+    apply(owner, "source", SECRET | {"data": {"newer": "bmV3ZXI="}}, KETTLE | {"spec": {"litres": "3"}})
+    owner.migrate("advance task copy-kettle --yes")
+    assert json.loads(owner.run(secret)) == {"newer": "bmV3ZXI="}
+    assert owner.run(f"kubectl --context=target -n {NAMESPACE} get kettle/kitchen --output=jsonpath={{.spec}}") == '{"litres":"3"}'

@@ -57,11 +57,12 @@ def test_gateway_that_owns_its_proxy_is_copied_and_its_controller_makes_the_prox
     assert fates(home)["Deployment/edge/front"] == fates(home)["Service/edge/front"] == ("recreated", "")
 
 
-def test_owner_without_a_namespace_is_no_app_and_stays_with_its_proxies(load):
+def test_owner_without_a_namespace_is_no_app_and_is_copied_last(load):
     home = load("three-machines", "pantry", "owner-without-a-namespace")
     assert "is refused" not in home.init()
-    assert ([*home.plan.apps], copies(home)) == (["pantry"], {"Deployment/tailscale/operator"})
-    assert fates(home)["ProxyGroup/doors-proxies"][0] == fates(home)["StatefulSet/tailscale/doors-proxies"][0] == "stays"
+    assert ([*home.plan.apps], copies(home)) == (["pantry"], {"Deployment/tailscale/operator", "ProxyGroup/doors-proxies"})
+    assert fates(home)["StatefulSet/tailscale/doors-proxies"][0] == "recreated"
+    assert "because both clusters act on each ProxyGroup" in "".join(plan_files(home).values())
     assert home.findings() == {}
 
 
@@ -79,8 +80,9 @@ def test_argo_cd_from_plain_manifests_keeps_its_settings(load):
 
 def test_store_of_an_app_is_copied_although_the_other_user_of_it_is_left(load):
     home = load("one-machine", "store-beside-a-component")
-    home.init(all_at_once=True, decides=False)
-    home.decide(**{"tailscale-operator": "leave"})
+    home.init(all_at_once=True)
+    with (home.folder / "phases/migration.yaml").open("a") as plan:
+        plan.write("components: {tailscale-operator: leave}\n")
     assert copies(home) == {"Deployment/external-secrets/external-secrets", "ClusterSecretStore/safe", "Secret/external-secrets/vault-login"}
 
 

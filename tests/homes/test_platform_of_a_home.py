@@ -8,6 +8,7 @@ import yaml
 
 from portkey_migrate.systems import helm
 from tests.homes.remedies import copies, fates
+from tests.homes.test_whole_plan import remove_task
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, of_release, service, workload
 
@@ -108,6 +109,7 @@ def test_inventory_does_not_say_that_a_secret_stays_which_a_task_copies(load):
     ]
     home = load("three-machines", manifest("Namespace//old"), manifest("Namespace//global-secrets"), *secrets)
     home.init()
+    remove_task(home, "copy-platform")
 
     def staying():
         objects = json.loads(home.migrate("inventory", "-o", "json").out)["objects"]

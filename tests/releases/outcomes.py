@@ -14,8 +14,8 @@ WITH_MACHINES = ("node", "all-at-once", "addresses", "failed-installation")
 INSIDE_A_ROLLBACK = ("downtime-of-rollback", "in-removal", "first-pass-back", "half-switched-back")
 #: By story: the task that relocates the app's volumes, and the node that has them before the story and at its end.
 RELOCATIONS = {"relocation": ("on-k3s", "attic", "porch"), "relocation-on-talos": ("on-talos", "attic", "cellar")}
-#: By story: a loss of which the releases only warned its plan. The upgrade steps tell the owner to paste the line that the refusal prints.
-LOSSES = {"all-at-once": "node/solo:addresses:kube-system/traefik"}
+#: By story: the losses of which the releases only warned its plan. The upgrade steps tell the owner to paste the lines that the refusal prints.
+LOSSES = {"all-at-once": "node/solo:addresses:kube-system/traefik, phase/1-all-at-once:missing:Secret/global-secrets/global-secrets"}
 
 
 def run(operator, *argv):

@@ -8,7 +8,6 @@ from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.objects.health import health_of_app, health_of_the_platform
 from portkey_migrate.apps.objects.k3s_credentials import no_k3s_credential_is_stored
 from portkey_migrate.apps.platform.copy.checks import platform_can_be_copied
-from portkey_migrate.apps.platform.copy.comparison import missing_on_talos
 from portkey_migrate.apps.platform.later_settings import settings_that_would_end
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -26,6 +25,7 @@ from portkey_migrate.inspection.assignment.selection import selectors_by_name
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.platform.provided import task_for_method, tasks_before
 from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
+from portkey_migrate.moves.checks.last_comparison import missing_on_talos
 from portkey_migrate.moves.order.proof import prove
 from portkey_migrate.traffic.acme.task import traefik_certificates_can_move
 from portkey_migrate.traffic.policies_on_talos import platform_policies_fit_talos

@@ -6,11 +6,12 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.apps.copies.platform_records import Record, Records
-from portkey_migrate.apps.platform.copy import checks, comparison
+from portkey_migrate.apps.platform.copy import checks
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
+from portkey_migrate.moves.checks import last_comparison as comparison
 from tests.support.manifests import manifest
 from tests.support.two_clusters import TwoClusters
 

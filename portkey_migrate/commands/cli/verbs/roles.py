@@ -8,12 +8,12 @@ from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.roles import Manifest, Roles
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
 from portkey_migrate.core.groups import grouped
-lazy from portkey_migrate.apps.platform.copy.comparison import RENEWING_KINDS
 lazy from portkey_migrate.commands.session import roles
 lazy from portkey_migrate.commands.session.session import Viewer
 lazy from portkey_migrate.core.cluster.context import Context
 lazy from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
 lazy from portkey_migrate.moves.checks import permissions
+lazy from portkey_migrate.moves.checks.last_comparison import RENEWING_KINDS
 lazy from portkey_migrate.moves.checks.permissions import Permission
 lazy from portkey_migrate.systems.ceph import capabilities
 lazy from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules, with_journal_copy, with_lease

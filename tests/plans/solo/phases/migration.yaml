@@ -30,6 +30,7 @@ all-at-once: # all apps are down until all machines run Talos
 
 accept-losses:
   - node/solo:addresses:kube-system/traefik # this plan gives Traefik an IP address of the pool
+  - phase/1-all-at-once:missing:Secret/global-secrets/global-secrets # nothing uses it, and this plan has no `copy-platform`
 
 etcd-snapshots: ~/solo-etcd-snapshots # on your machine; contains secrets
 

@@ -8,7 +8,6 @@ from portkey_migrate.apps.copies.platform_repetition import AS_ADMINISTRATOR, ho
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE
 from portkey_migrate.apps.platform.copy.checks import conflicts, names_of
-from portkey_migrate.apps.platform.copy.counterparts import Counterparts
 from portkey_migrate.apps.secrets.remedies import make_equal
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
@@ -28,6 +27,7 @@ from portkey_migrate.inspection.platform.origins import is_helm_revision
 from portkey_migrate.inspection.platform.planned_copy import is_platform_copied, read_fates
 from portkey_migrate.inspection.platform.provided import task_for_method, tasks_before
 from portkey_migrate.inspection.platform.shared_deployers import objects_of
+from portkey_migrate.moves.checks.counterparts import Counterparts
 
 #: Without these, a Secret of Talos works until it expires or changes.
 RENEWING_KINDS = ("Certificate", "Issuer.cert-manager.io", CLUSTER_ISSUER, "SecretStore.external-secrets.io", SECRET_STORE)

@@ -5,7 +5,6 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.platform.copy import comparison
 from portkey_migrate.apps.platform.copy.checks import names_of
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.migration import NothingBegun
@@ -18,6 +17,7 @@ from portkey_migrate.inspection.platform import fates as rules
 from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.platform.origins import Origins
 from portkey_migrate.inspection.platform.planned_copy import read_fates
+from portkey_migrate.moves.checks import last_comparison as comparison
 from tests.support.manifests import managed_by, manifest, of_release, operator, service, workload
 from tests.support.two_clusters import TwoClusters
 

@@ -6,6 +6,7 @@ No cluster deploys that place, so a commit of the folder changes nothing until `
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from pathlib import PurePosixPath
 from posixpath import normpath
 
@@ -75,6 +76,7 @@ class TalosFolder:
     advice: Sequence[str] = ()  # for the operator. Unlike the notes, it depends on this computer
     counterparts: Mapping[ObjectKey, ObjectKey] = field(default_factory=dict)  # each deployer of K3s that Talos gets → its key there
     left_out: Mapping[ObjectKey, str] = field(default_factory=dict)  # why Talos does not get the others
+    stubs: Mapping[str, Sequence[Object]] = field(default_factory=dict)  # what an Application skips, by the directory that it reads them from
 
     @property
     def deploys(self) -> set[ObjectKey]:
@@ -83,7 +85,7 @@ class TalosFolder:
     @property
     def digest(self) -> str:
         """Stands for the objects as they were written. The operator can edit their files without changing it."""
-        return digest_of([self.root, *self.objects])
+        return digest_of([self.root, *self.objects, *chain.from_iterable(self.stubs.values())])
 
     @property
     def marker(self) -> Object:
@@ -104,6 +106,9 @@ class TalosFolder:
             texts[f"{key.kind.lower()}/{key.namespace}/{key.name}.yaml"] = _text(manifest)
         texts["kustomization.yaml"] = _text({**_KUSTOMIZE, "resources": list(texts)}, "Add new apps here.")
         files = {f"{self.location.path}/{name}": text for name, text in texts.items()}
+        for path, stubs in self.stubs.items():
+            comment = "On Talos, the Application with the name of this directory skips these objects."
+            files[f"{path}/objects.yaml"] = f"{HEADER} {comment}\n" + "---\n".join(map(document, stubs))
         if self.location.is_hidden:
             reason = "It keeps GitOps from finding the files below when it searches the directory above."
             files[f"{self.location.top}/kustomization.yaml"] = _text({**_KUSTOMIZE, "resources": []}, reason)

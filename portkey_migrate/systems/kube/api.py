@@ -416,7 +416,10 @@ class Kube(KubeQuestions, ContainerLogs):
             content = secret.filled_resource(self._key, recorded, original, f"{change.ref.kind} {copy_of}")
             if change.call == "patch" and ownership.has_last_applied(original):
                 content |= ownership.with_applied_content(self.raw(change.ref.kind, change.ref.namespace, change.ref.name), original)
-            return content | ({"spec": helm_values.overridden_spec(content, recorded["overrides"])} if "overrides" in recorded else {}) | fields
+            if "overrides" in recorded:
+                spec = helm_values.overridden_spec(content, recorded["overrides"])
+                content["spec"] = helm_values.with_last_source(spec, recorded.get("last-source"))
+            return content | fields
         if change.ref.kind != "Secret":
             return fields
         if "new-authority" in fields or "certificate" in fields:

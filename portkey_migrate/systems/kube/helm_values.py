@@ -100,6 +100,14 @@ def overridden_spec(application: Mapping[str, Any], overrides: Mapping[str, Any]
     return spec
 
 
+def with_last_source(spec: Mapping[str, Any], last: Mapping[str, Any] | None) -> dict[str, Any]:
+    """The spec of an Application with a further source, which replaces one with the same path."""
+    if last is None:
+        return dict(spec)
+    sources = [source for source in spec.get("sources") or [spec.get("source")] if source and source.get("path") != last["path"]]
+    return {**{field: value for field, value in spec.items() if field != "source"}, "sources": [*sources, dict(last)]}
+
+
 def _parsed(text: str | None) -> dict[str, Any]:
     return dict(helm_yaml.document(text or "") or {})
 

@@ -1,15 +1,17 @@
 """The copied components in Talos' directory, for both engines. tests/servers/conformance/test_patches_for_flux.py applies the patches."""
 
 import json
+from dataclasses import replace
 
 import pytest
 import yaml
 
+from portkey_migrate.apps.gitops.argocd.copies import TakeOverRelease
 from portkey_migrate.apps.gitops.argocd.folder import build
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder
 from portkey_migrate.apps.gitops.flux.on_talos import is_our_patch
 from portkey_migrate.apps.gitops.folder import FolderRequest
-from portkey_migrate.core.model import Task
+from portkey_migrate.core.model import Observation, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.plan import PlatformNames
@@ -19,13 +21,18 @@ from portkey_migrate.inspection.network.route_addresses import GATEWAY
 from portkey_migrate.inspection.platform.components import Terms
 from portkey_migrate.inspection.platform.fates import Fates
 from tests.apps.gitops import test_argocd_folder as argocd
+from tests.apps.gitops import test_argocd_takeover as takeover
 from tests.apps.gitops import test_flux_folder as flux
 from tests.support.flux_homes import flux_home, kustomization, release
 from tests.support.manifests import ingress, manifest, proposed, service, website, workload
+from tests.systems.api_servers import api, reply
+
+__all__ = ["api"]
 
 ADDRESS = "192.0.2.80"
 METALLB = "metallb.io/loadBalancerIPs"
 TRAEFIK = workload("Deployment/edge/edge", image="traefik:3")
+KURED = workload("DaemonSet/edge/kured", image="ghcr.io/kubereboot/kured:1")
 GATEWAY_WITH_ADDRESS = manifest(f"{GATEWAY}/edge/door", {"gatewayClassName": "traefik", "addresses": [{"value": ADDRESS}]})
 
 
@@ -61,6 +68,11 @@ def argocd_folder(*of_k3s, **request):
     return build(request_for(home, **request))
 
 
+def skipped(folder):
+    """The objects that each Application skips."""
+    return {path.rpartition("/")[2]: [f"{stub['kind']} {stub['metadata']['name']}" for stub in stubs] for path, stubs in folder.stubs.items()}
+
+
 def test_application_of_a_copied_component_is_written_unchanged():
     home = deploying("edge", TRAEFIK, service("edge", "edge"), manifest("ClusterRole//edge"))
     folder = argocd_folder(*home)
@@ -75,18 +87,18 @@ def test_application_with_only_routes_is_written():
 
 def test_application_with_the_route_of_an_app_waits_for_that_app():
     home = deploying("routes", ingress("wiki", "second", "wiki"), TRAEFIK)
-    assert "Application routes" in argocd.specs(argocd_folder(*home))
-    assert "Application routes" not in argocd.specs(argocd_folder(*home, waiting={"wiki"}))
+    assert ("Application routes" in argocd.specs(argocd_folder(*home)), skipped(argocd_folder(*home))) == (True, {})
+    assert skipped(argocd_folder(*home, waiting={"wiki"})) == {"routes": ["Ingress second"]}
 
 
 @pytest.mark.parametrize(
     ("home", "terms", "reason"),
     [
         (deploying("edge", TRAEFIK), {"left": ["traefik"]}, "the plan leaves traefik"),
-        (deploying("edge", workload("DaemonSet/edge/kured", image="ghcr.io/kubereboot/kured:1")), {}, "`migrate` does not copy kured"),
+        (deploying("edge", KURED), {}, "`migrate` does not copy kured"),
         (deploying("edge", TRAEFIK), {"on_talos": ClusterObjects.from_manifests([TRAEFIK])}, "Talos has its own traefik"),
-        (deploying("edge", TRAEFIK, argocd.application("wiki")), {}, "it deploys Application wiki, which could start apps"),
-        (deploying("edge", TRAEFIK, manifest("ConfigMap/edge/deleted"))[:-1], {}, "it deploys ConfigMap deleted, which K3s lacks"),
+        (deploying("edge", manifest("ConfigMap/edge/deleted"))[:-1], {}, "K3s has none of its objects"),
+        ([*deploying("edge", KURED), *deploying("twin", KURED)], {}, "Application twin deploys the same objects"),
         (deploying("edge"), {}, "it deploys nothing on K3s"),
     ],
 )
@@ -94,6 +106,68 @@ def test_application_that_talos_does_not_get_is_named_with_the_reason(home, term
     folder = argocd_folder(*home, **terms)
     assert "Application edge" not in argocd.specs(folder)
     assert [names for note, names in folder.notes.items() if note.endswith(reason)] == [["edge"]], folder.notes
+
+
+@pytest.mark.parametrize(
+    ("home", "expected", "note"),
+    [
+        (deploying("edge", TRAEFIK, argocd.application("wiki")), "Application wiki", None),
+        (deploying("edge", TRAEFIK, KURED), "DaemonSet kured", "objects that stay on K3s, as `migrate` does not copy kured"),
+        (deploying("edge", TRAEFIK, manifest("ConfigMap/edge/deleted"))[:-1], "ConfigMap deleted", "ConfigMap deleted, which K3s lacks"),
+    ],
+)
+def test_application_goes_to_talos_without_the_objects_that_stay(home, expected, note):
+    folder = argocd_folder(*home)
+    own, added = argocd.specs(folder)["Application edge"]["sources"]
+    assert (own, skipped(folder)) == (home[0]["spec"]["source"], {"edge": [expected]})
+    assert f"{added['path']}/objects.yaml" in folder.files()
+    assert folder.notes == ({f"Application that skips {note}": ["edge"]} if note else {})
+
+
+def test_parent_keeps_its_projects_except_the_one_that_it_needs_itself():
+    projects = [manifest(f"AppProject/argocd/{name}", {"sourceRepos": ["*"]}) for name in ("home", "platform")]
+    folder = argocd_folder(*deploying("root", TRAEFIK, argocd.application("wiki"), *projects, project="platform"))
+    assert skipped(folder) == {"root": ["Application wiki", "AppProject platform"]}
+    assert set(argocd.specs(folder)) == {"Application root", "Application wiki", "AppProject platform"}
+
+
+def test_directory_stays_the_same_once_talos_has_the_parent():
+    home = [*website("wiki", "wiki"), *deploying("root", TRAEFIK, argocd.application("wiki"), project="default")]
+    before = build(request_for(home))
+    entries = [entry | ({} if entry["kind"] == "Application" else {"status": "Synced"}) for entry in home[-3]["status"]["resources"]]
+    on_talos = manifest("Application/argocd/root", argocd.specs(before)["Application root"], status={"resources": entries})
+    assert build(replace(request_for(home), on_talos=ClusterObjects.from_manifests([on_talos]))).files() == before.files()
+
+
+def test_copy_of_a_parent_has_the_source_with_its_stubs_from_the_start(api):
+    home = deploying("certs", TRAEFIK, argocd.application("wiki"), project="default")
+    context = takeover.context_of(*home, tasks=[Task(COPY_PLATFORM, COPY_PLATFORM)])
+    context.migration.reached = lambda *asked: asked[1] in ("done", "committed")
+    path = "/apis/argoproj.io/v1alpha1/namespaces/argocd/applications"
+    api.on("GET", f"{path}/certs", reply(200, home[0]))
+    api.on("POST", path, reply(201, {}))
+    source, target = (api.kube_with_argo_cd(side) for side in ("source", "target"))
+    context.systems["source"].digest = source.digest
+    target.send(TakeOverRelease("Application", "argocd", "certs").first_change(Observation(None), context), Observation(None), "1.1#1")
+    spec = api.requests[-1].body["spec"]
+    assert ("source" in spec, [source["path"] for source in spec["sources"]]) == (False, ["apps/certs", "talos-apps/skipped-on-talos/certs"])
+
+
+def test_parent_that_the_owner_has_written_for_talos_is_left_alone():
+    request = request_for([*website("wiki", "wiki"), *deploying("root", TRAEFIK, argocd.application("wiki"))])
+    folder = build(replace(request, on_talos=ClusterObjects.from_manifests([argocd.application("root")])))
+    assert ("Application root" in argocd.specs(folder), folder.stubs) == (False, {})
+
+
+def test_remedy_for_a_project_that_forbids_the_repository_works():
+    def folder(*allowed):
+        chart = {"repoURL": "https://charts.example", "chart": "edge"}
+        project = manifest("AppProject/argocd/charts", {"sourceRepos": [chart["repoURL"], *allowed]})
+        return argocd_folder(project, *deploying("edge", TRAEFIK, KURED, project="charts", source=chart))
+
+    (note,) = folder().notes
+    assert f"{argocd.URL} to skip some objects. Add that to `sourceRepos` of AppProject charts" in note
+    assert (skipped(folder()), skipped(folder(argocd.URL))) == ({}, {"edge": ["DaemonSet kured"]})
 
 
 def test_application_ignores_the_addresses_that_the_copies_lack_and_keeps_its_own_rules():
@@ -191,6 +265,30 @@ def test_release_gets_a_post_renderer_after_its_own(own, path):
     renderer = operation["value"] if own else operation["value"][0]
     assert (operation["path"], removed(renderer["kustomize"]["patches"])) == (path, OF_THE_SERVICE)
     assert is_our_patch(patch)
+
+
+def release_with(path):
+    """The HelmRelease `edge` and its objects, of which the last is this one."""
+    helm_release, objects = traefik_release()
+    return helm_release, [*objects, manifest(path, labels=objects[0]["metadata"]["labels"])]
+
+
+STAYS = {"not_copied": {"ConfigMap/edge/for.k3s": "they name a node of K3s"}}
+
+
+def test_release_goes_to_talos_without_the_objects_that_stay():
+    helm_release, objects = release_with("ConfigMap/edge/for.k3s")
+    folder = flux_folder([helm_release], objects, **STAYS)
+    (patch,) = flux.specs(folder)["edge"]["patches"]
+    (deletion,) = json.loads(patch["patch"])[0]["value"][0]["kustomize"]["patches"]
+    assert (deletion["target"], is_our_patch(patch)) == ({"kind": "ConfigMap", "name": r"for\.k3s"}, True)
+    assert folder.notes["HelmRelease that skips objects that stay on K3s, as they name a node of K3s"] == ["edge"]
+
+
+def test_release_whose_upgrade_would_delete_an_application_is_left_to_helm():
+    helm_release, objects = release_with("Application/argocd/root")
+    folder = flux_folder([helm_release], objects)
+    assert [names for note, names in folder.notes.items() if note.endswith("with its script in talos/helm/")] == [["edge"]]
 
 
 def test_service_of_an_app_keeps_its_address_although_a_component_has_one_of_its_name():

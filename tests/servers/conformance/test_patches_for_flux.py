@@ -6,7 +6,16 @@ import subprocess
 import pytest
 import yaml
 
-from tests.apps.gitops.test_copied_platform_in_git import ADDRESS, GATEWAY_WITH_ADDRESS, TRAEFIK, asking, flux_folder, traefik_release
+from tests.apps.gitops.test_copied_platform_in_git import (
+    ADDRESS,
+    GATEWAY_WITH_ADDRESS,
+    STAYS,
+    TRAEFIK,
+    asking,
+    flux_folder,
+    release_with,
+    traefik_release,
+)
 from tests.apps.gitops.test_flux_folder import specs
 from tests.e2e.programs import conda_folder
 from tests.support.manifests import service, workload
@@ -47,6 +56,12 @@ def test_post_renderer_takes_the_address_out_of_a_chart(build, own):
     *earlier, added = patched["spec"]["postRenderers"]
     assert earlier == own
     assert_only_the_address_is_gone(build(objects, added["kustomize"]["patches"])["Service", "edge"])
+
+
+def test_post_renderer_takes_out_an_object_that_stays(build):
+    release, objects = release_with("ConfigMap/edge/for.k3s")
+    patched = build([release], specs(flux_folder([release], objects, **STAYS))["edge"]["patches"])["HelmRelease", "edge"]
+    assert set(build(objects, patched["spec"]["postRenderers"][0]["kustomize"]["patches"])) == {("Deployment", "edge")}
 
 
 def test_patches_still_apply_when_the_owner_has_taken_the_addresses_out_of_git(build):

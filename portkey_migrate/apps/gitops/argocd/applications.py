@@ -2,10 +2,11 @@
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from pathlib import PurePosixPath
 from typing import Any
 
 from portkey_migrate.apps.gitops.folder import json_pointer
-from portkey_migrate.apps.gitops.staying import obstacle_for_git
+from portkey_migrate.apps.gitops.staying import CHILDREN, Division, divide
 from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.core.cluster.context import Context
@@ -17,13 +18,14 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.platform.shared_deployers import resource_name
 
 _REFRESH = "argocd.argoproj.io/refresh"
 REFRESH: Fields = {annotation_path(_REFRESH): "normal"}
+#: The directory that has one with stubs for each Application that skips objects on Talos.
+SKIPPED = "skipped-on-talos"
 IN_CLUSTER = "https://kubernetes.default.svc"
 #: With both, an Application leaves the pause of those that it deploys alone (facts/argo-cd#applications-of-an-application).
 IGNORED_PAUSE = {"group": "argoproj.io", "kind": "Application", "jsonPointers": ["/spec/syncPolicy/automated"]}
@@ -41,16 +43,23 @@ def applications_of_apps(assignment: Assignment, installed: Collection[str]) -> 
     return {key: names for key in keys if (names := {app.name for app in apps if key in app.deployed_by or key.name == app.name})}
 
 
-def obstacle_of_copy(application: Object, assignment: Assignment, tasks: Iterable[Task], fates: Fates | None, waiting: Collection[str]) -> str:
-    """Why Talos must not get an Application whose chart no task installs; "" if Talos gets its objects. `waiting`: the uncommitted apps."""
-    deployed = {ObjectKey.parse(resource_name(resource)) for resource in in_git(application) if resource["kind"] != "Namespace"}
-    own = [key for key in deployed if key in assignment.objects and assignment.deployers.source_of(key) == ObjectKey.of(application)]
-    is_copied = bool(deployed) and deployed <= carried_settings(tasks)
-    if fates is not None:
-        return obstacle_for_git(fates, deployed, waiting) if own or is_copied else "it deploys nothing on K3s"
-    passive = (key for key in own if key.kind not in (*DEPLOYER_KINDS, "ApplicationSet") and key not in assignment.index.workloads)
-    of_apps = {key for key in passive if (apps := assignment.places[key].apps) and set(apps).isdisjoint(waiting)}
-    return "" if deployed and deployed <= carried_settings(tasks) | of_apps else "the plan installs nothing with its values"
+def division_of(application: Object, assignment: Assignment, tasks: Iterable[Task], fates: Fates | None, waiting: Collection[str]) -> Division:
+    """What Talos gets of an Application whose chart no task installs. `waiting`: the uncommitted apps."""
+    entries = (entry for entry in in_git(application) if not entry.get("hook"))
+    listed_objects = {ObjectKey.parse(resource_name(entry)) for entry in entries}
+    deployed = {key for key in listed_objects if key.kind != "Namespace"}
+    deployers = {key: assignment.deployers.source_of(key) for key in sorted(deployed) if key in assignment.objects}
+    own = [key for key, deployer in deployers.items() if deployer == ObjectKey.of(application)]
+    if fates is None:
+        passive = (key for key in own if key.kind not in CHILDREN and key not in assignment.index.workloads)
+        of_apps = {key for key in passive if (apps := assignment.places[key].apps) and set(apps).isdisjoint(waiting)}
+        is_complete = deployed and deployed <= carried_settings(tasks) | of_apps
+        return Division({}, "" if is_complete else "the plan installs nothing with its values")
+    if own or deployed <= carried_settings(tasks):
+        return divide(fates, deployed or listed_objects, waiting)
+    if other := next(filter(None, deployers.values()), None):
+        return Division({}, f"{other.kind} {other.name} deploys the same objects")
+    return Division({}, "K3s has none of its objects")
 
 
 def ignoring_addresses(application: Object, fates: Fates | None) -> Fields:
@@ -69,7 +78,14 @@ def ignoring_addresses(application: Object, fates: Fates | None) -> Fields:
 
 
 def sources_of(application: Object | None) -> list[Object]:
-    return [source for source in value_at(application, "spec.sources") or [value_at(application, "spec.source")] if source]
+    """The owner's sources."""
+    sources = value_at(application, "spec.sources") or [value_at(application, "spec.source")]
+    return [source for source in sources if source and not is_skipping(source)]
+
+
+def is_skipping(source: Object) -> bool:
+    """Whether `migrate` has added a source, with the stubs of `skipping.py`."""
+    return PurePosixPath(source.get("path") or "").parent.name == SKIPPED
 
 
 def destination_on_talos(application: Object) -> dict[str, Any]:
@@ -122,8 +138,10 @@ def generators_in(generators: Iterable[Object]) -> Iterator[tuple[str, Object]]:
 
 
 def in_git(application: Object | None, kind: str = "") -> list[Object]:
-    """The entries of `status.resources` that Git still has: all, or those of one kind."""
+    """The entries of `status.resources` that Git still has, and that are not skipped: all, or those of one kind."""
     resources = value_at(application, "status.resources") or ()
+    if any(map(is_skipping, value_at(application, "spec.sources") or ())):
+        resources = [resource for resource in resources if resource.get("status")]
     return [resource for resource in resources if not resource.get("requiresPruning") and kind in ("", resource["kind"])]
 
 

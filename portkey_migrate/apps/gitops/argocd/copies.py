@@ -4,15 +4,15 @@ from collections.abc import Sequence
 from typing import ClassVar
 
 from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of
+from portkey_migrate.apps.gitops.argocd import folder, skipping
 from portkey_migrate.apps.gitops.argocd.applications import (
     applications_of_apps,
     destination_on_talos,
     ignoring_addresses,
     names_a_cluster,
-    obstacle_of_copy,
     with_policy,
 )
-from portkey_migrate.apps.gitops.engine import installed_apps, tasks_for_git
+from portkey_migrate.apps.gitops.engine import folder_request, installed_apps, tasks_for_git
 from portkey_migrate.apps.objects.ownership import IN_ARGO_CD, NOBODY, ReturnFields
 from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.core.cluster.context import Context
@@ -88,15 +88,24 @@ class TakeOverRelease(CopyToArgoCd):
         original = context.get(self._original).object or {}
         tasks = tasks_for_git(context.plan.tasks.values(), context)
         installation = installation_of(key, tasks)
-        if installation is None and (why := obstacle_of_copy(original, read_assignment(context), tasks, _fates(context), ())):
-            raise Blocked(f"Talos must not get Application {self.object} any more", why=why, hint="migrate rollback task git-takes-over")
+        changes = {"overrides": installation.overrides} if installation else {"overrides": {}, **_source_with_stubs(key, context)}
         fields = dict(super().sent_only(context))
         resumed = with_policy(original, recorded_policies(context).get(str(key)))  # the move of the monitoring can have paused it
         if (automated := value_at(resumed, AUTOMATED)) is not None:
             fields["spec.syncPolicy"] = {**fields["spec.syncPolicy"], "automated": automated}
         elif not fields["spec.syncPolicy"]:
             del fields["spec.syncPolicy"]
-        return {**fields, "copy-content": {**fields["copy-content"], "overrides": installation.overrides if installation else {}}}
+        return {**fields, "copy-content": {**fields["copy-content"], **changes}}
+
+
+def _source_with_stubs(key: ObjectKey, context: Context) -> Fields:
+    """What the copy of an Application gets if it skips objects. Raises `Blocked` if Talos' directory no longer has that Application."""
+    written = context.remembered("the directory for Argo CD", lambda: folder.build(folder_request(context, folder.KINDS, is_live=True)))
+    if written is None or key not in written.to_prepare:
+        why = written.left_out.get(key, "") if written else ""
+        raise Blocked(f"Talos must not get Application {key.name} any more", why=why, hint="migrate rollback task git-takes-over")
+    path = skipping.folder_of(key.name, written.location)
+    return {"last-source": {**written.root["spec"]["source"], "path": path}} if path in written.stubs else {}
 
 
 def objects_of_task(context: Context) -> CopiedObjects:

@@ -2,38 +2,40 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
 
-from portkey_migrate.apps.gitops.argocd import application_sets
+from portkey_migrate.apps.gitops.argocd import application_sets, skipping
 from portkey_migrate.apps.gitops.argocd.applications import (
     IGNORED_PAUSE,
     IN_CLUSTER,
     RESPECT_IGNORED,
     applications_of_apps,
+    division_of,
     generator_of,
     generators_in,
     ignoring_addresses,
     in_git,
     is_automated,
     names_a_cluster,
-    obstacle_of_copy,
     sources_of,
     with_policy,
 )
 from portkey_migrate.apps.gitops.argocd.inline import LOGIN, can_be_written, last_applied, metadata_for_file, spec_for_file
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, Location, TalosFolder, advice_on_inline_settings
+from portkey_migrate.apps.gitops.staying import Division
 from portkey_migrate.apps.platform.carried import installation_of
-from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import looks_secret
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
+from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, short_kind
+from portkey_migrate.inspection.platform.shared_deployers import resource_name
 from portkey_migrate.systems.helm import Installation, address_requests
-from portkey_migrate.systems.kube.helm_values import UNREADABLE, chart_source, overridden_spec, overridden_values
+from portkey_migrate.systems.kube.helm_values import UNREADABLE, chart_source, overridden_spec, overridden_values, with_last_source
 
 KINDS = ("Application", "ApplicationSet", "AppProject")
 #: The values with which the chart of a GitOps engine deploys apps.
@@ -64,10 +66,15 @@ class _Folder:
         self._parents = {key: found for key, found in self._of_k3s.items() if in_git(found, "Application") or in_git(found, "ApplicationSet")}
         self._notes = defaultdict[str, list[str]](list)
         self._left_out: dict[ObjectKey, str] = {}
+        self._skipped: dict[ObjectKey, Mapping[ObjectKey, str]] = {}  # the objects that an Application skips, each with the reason
         self._releases = dict(self._find_releases())
         deploying = [self._known[key.kind, key.name] for key in (*self._apps, *self._releases)]
         self._repository = _repository(deploying, [*self._parents.values()]) or _repository([*self._of_k3s.values()], [])
         self._url = self._repository["repoURL"] if self._repository else ""
+        for key in [*self._skipped]:
+            if reason := self._obstacle_to_skipping(key):
+                del self._releases[key], self._skipped[key]
+                self._leave_out(key, reason)
         self._plain = request.checkout.values(self._url).including(map(unflatten, self._releases.values()))
         self._lacks_settings = False
 
@@ -86,13 +93,16 @@ class _Folder:
             elif key.name not in adopted:
                 wanted.add((key.kind, key.name))
         wanted.discard(("AppProject", "default"))
+        for key, skipped in self._skipped.items():
+            wanted -= {(other.kind, other.name) for other in _objects_of(self._of_k3s[key]) if other not in skipped}
         arriving = {*moved, *(key for key in self._of_k3s if (key.kind, key.name) in wanted)}
         arriving.update(key for key in self._of_k3s if key._replace(namespace=self._namespace) in map(ObjectKey.of, sets))
         for manifest in self._of_talos.values():
             wanted -= {(entry["kind"], entry["name"]) for entry in in_git(manifest)}
         taken = {name for kind, name in wanted if kind == "Application"} | adopted | _names_of_the_owner(request.on_talos)
-        objects = [*self._files(wanted), *sets, *_new_releases(request, taken)]
         location = _locate(request.names.git_folder, self._url, [*self._of_k3s.values(), *self._of_talos.values()])
+        stubs = dict(self._stubs(location))
+        objects = [*self._files(wanted), *sets, *_new_releases(request, taken)]
         return TalosFolder(
             location,
             _root(self._namespace, {**(self._repository or {}), "path": location.path}),
@@ -104,7 +114,36 @@ class _Folder:
             advice=advice_on_inline_settings(request.checkout, self._url) if self._lacks_settings else (),
             counterparts={key: key._replace(namespace=self._namespace) for key in arriving},
             left_out=dict.fromkeys(self._apps, "its app is not committed") | self._left_out,
+            stubs=stubs,
         )
+
+    def _stubs(self, location: Location) -> Iterator[tuple[str, list[Object]]]:
+        """Also gives each of these Applications the source that has its stubs."""
+        for key, skipped in self._skipped.items():
+            path = skipping.folder_of(key.name, location)
+            known = self._known[key.kind, key.name]
+            own = {**known["spec"], "sources": sources_of(known)}
+            self._known[key.kind, key.name] = {**known, "spec": with_last_source(own, {**(self._repository or {}), "path": path})}
+            for reason in dict.fromkeys(reason for other, reason in skipped.items() if other.kind not in KINDS):
+                self._notes[f"Application that skips {reason}"].append(key.name)
+            yield path, skipping.stubs(self._of_k3s[key], skipped)
+
+    def _obstacle_to_skipping(self, key: ObjectKey) -> str:
+        """Why an Application cannot skip objects, with the remedy; "" if it can."""
+        project = value_at(self._of_k3s[key], "spec.project")
+        if self._repository is None:
+            names = listed([f"{short_kind(other)} {other.name}" for other in self._skipped[key]])
+            return f"it also deploys {names}, and no Application names a Git repository. Create it on Talos with values that leave these out"
+        if not skipping.allows(self._known.get(("AppProject", project)), self._url):
+            return f"it has to read {self._url} to skip some objects. Add that to `sourceRepos` of AppProject {project} on both clusters"
+        return ""
+
+    def _leave_out(self, key: ObjectKey, reason: str) -> None:
+        """Talos' root succeeds a parent that has nothing but Applications, so that needs no note."""
+        self._left_out[key] = reason
+        has_successor = key in self._parents and all(entry["kind"] in (*KINDS, "Namespace") for entry in in_git(self._of_k3s[key]))
+        if self._copy_of(key) is None and (installation_of(key, self._request.tasks) or not has_successor):
+            self._notes[f"Application of K3s that Talos does not get, because {reason}"].append(key.name)
 
     def _copy_of(self, key: ObjectKey) -> Object | None:
         return self._of_talos.get(key._replace(namespace=self._namespace))
@@ -122,20 +161,28 @@ class _Folder:
                 continue
             request = self._request
             found, copy = installation_of(key, request.tasks), self._copy_of(key)
-            reason = (
-                _obstacle(key, found, request)
-                if found
-                else obstacle_of_copy(manifest, request.assignment, request.tasks, request.fates, request.waiting)
-            )
-            if not reason:
-                overrides = found.overrides if found else {}
-                planned = {"metadata": {}, "spec": overridden_spec(manifest, overrides)}
-                self._known[key.kind, key.name] = copy if copy and names_a_cluster(copy) else planned
-                yield key, overrides
+            if found:
+                skipped, reason = Division({}, _obstacle(key, found, request))
+            else:
+                skipped, reason = division_of(manifest, request.assignment, request.tasks, request.fates, request.waiting)
+            is_complete = copy is not None and names_a_cluster(copy)
+            if skipped and is_complete and not skipping.has_stubs(copy):
+                reason = reason or "Talos has its own"
+            if reason:
+                self._leave_out(key, reason)
                 continue
-            self._left_out[key] = reason
-            if copy is None and (found or key not in self._parents or _deploys_workloads(manifest)):
-                self._notes[f"Application of K3s that Talos does not get, because {reason}"].append(key.name)
+            if skipped or skipping.has_stubs(copy):  # Argo CD needs the directory also if it has no stub left
+                self._skipped[key] = {**skipped, **self._own_project(manifest)}
+            overrides = found.overrides if found else {}
+            planned = {"metadata": {}, "spec": overridden_spec(manifest, overrides)}
+            self._known[key.kind, key.name] = copy if copy and is_complete else planned
+            yield key, overrides
+
+    @staticmethod
+    def _own_project(application: Object) -> dict[ObjectKey, str]:
+        """After a rebuild, an Application could not sync the AppProject that it needs itself. So the root has that."""
+        name = value_at(application, "spec.project")
+        return {key: "its own AppProject" for key in _objects_of(application) if key.kind == "AppProject" and key.name == name != "default"}
 
     def _application_sets(self, moved: Collection[str]) -> Iterator[Object]:
         for key, manifest in self._of_k3s.items():
@@ -190,8 +237,8 @@ def _what_it_deploys(application: Object) -> list[object]:
     return [value_at(application, f"spec.{field}") for field in ("project", "source", "sources", "destination.namespace", "ignoreDifferences")]
 
 
-def _deploys_workloads(application: Object) -> bool:
-    return any(in_git(application, kind) for kind in OWNERS)
+def _objects_of(application: Object) -> list[ObjectKey]:
+    return [ObjectKey.parse(resource_name(entry)) for entry in in_git(application)]
 
 
 def _new_releases(request: FolderRequest, taken: Collection[str]) -> Iterator[Object]:

@@ -186,6 +186,9 @@ class FluxFolder:
                 notes["inline settings that are only in the cluster, until you add them to these files"].append(
                     f"{kustomization.key_on_talos.name} ({fields})"
                 )
+            for release in kustomization.kept if key in self.moving else ():
+                for reason in dict.fromkeys(kustomization.among.taken_out.get(release, {}).values()):
+                    notes[f"HelmRelease that skips {reason}"].append(release.name)
             for other in sorted(kustomization.left_out - self._of_talos):
                 is_workload = other in self._assignment.index.workloads and not _is_of_flux(self._assignment.objects[other])
                 if is_workload or other.kind in (RELEASE, "ReplicationDestination", "Job"):

@@ -10,7 +10,7 @@ from typing import Any
 from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, applied_by, is_source, needs_of
 from portkey_migrate.apps.gitops.patches import DELETION, REMOVED, name_pattern, removals
-from portkey_migrate.apps.gitops.staying import obstacle_for_git
+from portkey_migrate.apps.gitops.staying import CHILDREN, divide
 from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
@@ -20,10 +20,11 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.deployers import K3S_CHART
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import Object, short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.objects.object_rules import is_unknown
 from portkey_migrate.inspection.platform.fates import Fates
+from portkey_migrate.inspection.platform.origins import is_helm_revision
 from portkey_migrate.inspection.workloads.jobs import has_run_once
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 
@@ -83,6 +84,16 @@ def _removals(keys: Sequence[ObjectKey], fates: Fates, names: _Names) -> Iterato
             yield from removals(_target(key, keys, names), paths)
 
 
+def _obstacle_to_taking_out(keys: Iterable[ObjectKey], fates: Fates) -> str:
+    """Helm deletes an object of the copied revision that a post-renderer takes out, and fails for one whose kind Talos lacks."""
+    definitions = fates.assignment.index.of_kind("CustomResourceDefinition")
+    lacking = {key.name.partition(".")[2] for key in definitions if fates.of(key).way == "stays"}
+    for key in keys:
+        if key.kind in CHILDREN or fates.of(key).way == "replaced" or group_and_kind(key.kind)[0] in lacking:
+            return f"Flux cannot take {short_kind(key)} {key.name} out of its release. Upgrade that with its script in talos/helm/"
+    return ""
+
+
 class Kustomizations:
     """The Kustomizations of K3s, and which of their objects Talos gets from Git."""
 
@@ -107,10 +118,14 @@ class Kustomizations:
         self.fates = fates
         #: The HelmReleases of the platform that Flux on Talos must not get, each with the reason.
         self.obstacles: dict[ObjectKey, str] = {}
+        #: The objects that a post-renderer takes out of the others, each with the reason.
+        self.taken_out: dict[ObjectKey, Mapping[ObjectKey, str]] = {}
         if fates is not None:
             for key in (key for key in assignment.keys("platform", RELEASE) if key not in self.overrides):
-                deployed = fates.deployed_by(key)
-                self.obstacles[key] = obstacle_for_git(fates, deployed, ()) if deployed else "it deploys nothing on K3s"
+                rendered = [other for other in fates.deployed_by(key) if not is_helm_revision(assignment.objects[other])]
+                left_out, obstacle = divide(fates, rendered or fates.deployed_by(key))
+                self.obstacles[key] = obstacle or _obstacle_to_taking_out(left_out, fates)
+                self.taken_out[key] = left_out
             self.overrides |= {key: {} for key, obstacle in self.obstacles.items() if not obstacle}
         #: The installed apps whose release Flux takes over.
         self._taken_over = {name for name, keys in of_installed.items() if keys and self.overrides.keys() >= set(keys)}
@@ -262,13 +277,19 @@ class OnTalos:
             yield {"target": _target(key, self.kept, self._names), "patch": yaml_writer.value(patch)}
 
     def _without_addresses(self) -> Iterator[Object]:
-        """The patches that keep the requests for K3s' addresses out of the copied platform. Those for a HelmRelease are its post-renderer."""
+        """The patches that keep the requests for K3s' addresses out of the copied platform.
+
+        Those for a HelmRelease are its post-renderer, which also takes out the objects that stay.
+        """
         fates = self.among.fates
         if fates is None:
             return
         yield from _removals(self.kept, fates, self._names)
         for key in (key for key in self.kept if key.kind == RELEASE):
-            if patches := list(_removals(fates.deployed_by(key), fates, _Names({}))):
+            deployed = fates.deployed_by(key)
+            targets = (_target(other, deployed, _Names({})) | {"name": name_pattern(other.name)} for other in self.among.taken_out.get(key, ()))
+            deletions = ({"target": target, "patch": DELETION} for target in targets)
+            if patches := [*deletions, *_removals(deployed, fates, _Names({}))]:
                 renderer = {"kustomize": {"patches": patches}}
                 is_first = not value_at(fates.assignment.objects.get(key), "spec.postRenderers")
                 operation = {"op": "add", "path": "/spec/postRenderers" + ("" if is_first else "/-"), "value": [renderer] if is_first else renderer}

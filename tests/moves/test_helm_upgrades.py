@@ -39,10 +39,12 @@ def test_values_of_a_helm_chart_are_written_and_git_takes_none_of_them(tmp_path)
 
 
 @pytest.mark.parametrize(("may_lack_values", "stays"), [(True, True), (False, False)])
-def test_values_outlast_a_run_without_k3s(tmp_path, may_lack_values, stays):
-    write(tmp_path, Upgrade(MEMOS, files(chart=(), values={"greeting": CANARY})))
+def test_values_outlast_a_run_without_k3s_and_an_outdated_patch_does_not(tmp_path, may_lack_values, stays):
+    folder = tmp_path / "talos/helm/memos.memos"
+    write(tmp_path, Upgrade(MEMOS, files([ASKING], chart=(), values={"greeting": CANARY})))
+    assert (folder / "patches/kustomization.yaml").exists()
     write(tmp_path, Upgrade(MEMOS, {}, may_lack_values))
-    assert (tmp_path / "talos/helm/memos.memos/values.yaml").exists() == stays
+    assert ((folder / "values.yaml").exists(), (folder / "patches/kustomization.yaml").exists()) == (stays, False)
 
 
 def test_release_that_talos_has_whole_needs_no_files():

@@ -10,7 +10,7 @@ from portkey_migrate.commands.report.git import GitPage
 from portkey_migrate.commands.session.generated_files import write_unless_edited
 from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.moves.rebuild.page import README, Rebuild, read_rebuild
-from portkey_migrate.moves.rebuild.upgrades import SCRIPT, VALUES, Upgrade
+from portkey_migrate.moves.rebuild.upgrades import PATCHES, SCRIPT, VALUES, Upgrade
 from portkey_migrate.moves.subjects.subjects import Subjects
 
 
@@ -78,14 +78,20 @@ def write_rebuild(rebuild: Rebuild, home: Path, page: GitPage | None = None) -> 
 
 
 def _write_upgrade(upgrade: Upgrade, home: Path) -> list[str]:
-    """Returns a sentence for each edited file that is outdated. Only the owner may enter a directory with values."""
+    """Returns a sentence for each edited file that is outdated. Only the owner may enter a directory with values.
+
+    The patches are written apart, because they follow Talos also without K3s. Helm would delete an object that has arrived since.
+    """
     folder = home / upgrade.path
+    patches = {path.removeprefix(f"{PATCHES}/"): text for path, text in upgrade.files.items() if path.startswith(f"{PATCHES}/")}
+    others = {path: text for path, text in upgrade.files.items() if not path.startswith(f"{PATCHES}/")}
+    notes = write_unless_edited(folder / PATCHES, patches).notes(f"{upgrade.path}/{PATCHES}")
     if upgrade.may_lack_values and (folder / VALUES).exists():
-        return []
-    if VALUES in upgrade.files:
+        return notes
+    if VALUES in others:
         folder.mkdir(parents=True, exist_ok=True)
         folder.chmod(0o700)
-    return write_unless_edited(folder, upgrade.files).notes(upgrade.path)
+    return [*notes, *write_unless_edited(folder, others).notes(upgrade.path)]
 
 
 def compared_with_checkout(page: GitPage, checkout: str) -> GitPage:

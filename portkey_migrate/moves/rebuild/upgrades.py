@@ -29,6 +29,7 @@ from portkey_migrate.systems.kube.listings import LEFT_OUT
 FOLDER = "talos/helm"
 SCRIPT = "upgrade.sh"
 VALUES = "values.yaml"
+PATCHES = "patches"
 _TEMPLATE = Path(__file__).with_name("upgrade.sh.jinja")
 #: As a chart has them, they would deploy all of K3s. Talos' directory in Git has those that Talos gets.
 _DEPLOYERS = ("Application", "ApplicationSet", "Kustomization")
@@ -108,9 +109,9 @@ def files_of(release: ObjectKey, running: ChartValues, chart: Words | None, clus
     files = {".gitignore": _IGNORED, VALUES: document(running.values)} if has_values else {}
     if patches:
         kustomization = {"resources": ["chart.yaml"], "sortOptions": {"order": "fifo"}, "patches": patches}
-        files["patches/kustomization.yaml"] = document(kustomization)
-        files["patches/plugin.yaml"] = document(_PLUGIN)
-        files["patches/render.sh"] = _RENDER
+        files[f"{PATCHES}/kustomization.yaml"] = document(kustomization)
+        files[f"{PATCHES}/plugin.yaml"] = document(_PLUGIN)
+        files[f"{PATCHES}/render.sh"] = _RENDER
     if files:
         files[SCRIPT] = render(
             _TEMPLATE,
@@ -119,7 +120,6 @@ def files_of(release: ObjectKey, running: ChartValues, chart: Words | None, clus
             running=running,
             chart=chart or (),
             has_values=has_values,
-            has_patches=bool(patches),
             has_unknown_kinds=has_unknown_kinds,
             kept=[key for key in rendered if key.kind in _DEPLOYERS and key.kind in cluster.kinds],
         )

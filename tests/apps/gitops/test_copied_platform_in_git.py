@@ -15,7 +15,7 @@ from portkey_migrate.core.model import Observation, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.plan import PlatformNames
-from portkey_migrate.core.model.tasks import COPY_PLATFORM
+from portkey_migrate.core.model.tasks import COPY_PLATFORM, Commands
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.inspection.network.route_addresses import GATEWAY
 from portkey_migrate.inspection.platform.components import Terms
@@ -122,6 +122,20 @@ def test_application_goes_to_talos_without_the_objects_that_stay(home, expected,
     assert (own, skipped(folder)) == (home[0]["spec"]["source"], {"edge": [expected]})
     assert f"{added['path']}/objects.yaml" in folder.files()
     assert folder.notes == ({f"Application that skips {note}": ["edge"]} if note else {})
+
+
+def test_application_with_an_installed_chart_and_a_directory_skips_only_what_stays():
+    chart = {"repoURL": "https://charts.longhorn.io", "chart": "longhorn", "targetRevision": "1.10.0"}
+    manager = workload(
+        "DaemonSet/longhorn-system/longhorn-manager", image="longhornio/longhorn-manager:v1.10.0", labels={"helm.sh/chart": "longhorn-1"}
+    )
+    job = manifest("RecurringJob.longhorn.io/longhorn-system/trim", {"task": "filesystem-trim"})
+    home = deploying("disks", manager, job, KURED, project="default", source=None, sources=[chart, {"repoURL": argocd.URL, "path": "disks"}])
+    install = ("helm", "install", "disks", "longhorn", "--repo", chart["repoURL"], "--values", "k3s:Application/argocd/disks")
+    task = Task("install-longhorn", "run", commands=Commands((install,)))
+    request = request_for([*website("wiki", "wiki"), argocd.application("wiki"), *home], tasks=[task])
+    folder = build(replace(request, tasks=[*request.tasks, task]))
+    assert (skipped(folder), len(argocd.specs(folder)["Application disks"]["sources"])) == ({"disks": ["DaemonSet kured"]}, 3)
 
 
 def test_parent_keeps_its_projects_except_the_one_that_it_needs_itself():
@@ -289,6 +303,12 @@ def test_release_whose_upgrade_would_delete_an_application_is_left_to_helm():
     helm_release, objects = release_with("Application/argocd/root")
     folder = flux_folder([helm_release], objects)
     assert [names for note, names in folder.notes.items() if note.endswith("with its script in talos/helm/")] == [["edge"]]
+
+
+def test_release_that_no_kustomization_deploys_is_named():
+    helm_release, objects = traefik_release()
+    folder = flux_folder([], [helm_release, *objects])
+    assert [names for note, names in folder.notes.items() if "no Kustomization deploys it" in note] == [["edge"]]
 
 
 def test_service_of_an_app_keeps_its_address_although_a_component_has_one_of_its_name():

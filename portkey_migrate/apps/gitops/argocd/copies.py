@@ -88,7 +88,8 @@ class TakeOverRelease(CopyToArgoCd):
         original = context.get(self._original).object or {}
         tasks = tasks_for_git(context.plan.tasks.values(), context)
         installation = installation_of(key, tasks)
-        changes = {"overrides": installation.overrides} if installation else {"overrides": {}, **_source_with_stubs(key, context)}
+        stubs = _source_with_stubs(key, context) if installation is None or has_copy_task(tasks) else {}
+        changes = {"overrides": installation.overrides if installation else {}, **stubs}
         fields = dict(super().sent_only(context))
         resumed = with_policy(original, recorded_policies(context).get(str(key)))  # the move of the monitoring can have paused it
         if (automated := value_at(resumed, AUTOMATED)) is not None:

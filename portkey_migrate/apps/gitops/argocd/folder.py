@@ -24,7 +24,7 @@ from portkey_migrate.apps.gitops.argocd.applications import (
 )
 from portkey_migrate.apps.gitops.argocd.inline import LOGIN, can_be_written, last_applied, metadata_for_file, spec_for_file
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, Location, TalosFolder, advice_on_inline_settings
-from portkey_migrate.apps.gitops.staying import Division
+from portkey_migrate.apps.gitops.staying import CHILDREN, Division, divide
 from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
@@ -162,7 +162,7 @@ class _Folder:
             request = self._request
             found, copy = installation_of(key, request.tasks), self._copy_of(key)
             if found:
-                skipped, reason = Division({}, _obstacle(key, found, request))
+                skipped, reason = _division_of_chart(key, found, request)
             else:
                 skipped, reason = division_of(manifest, request.assignment, request.tasks, request.fates, request.waiting)
             is_complete = copy is not None and names_a_cluster(copy)
@@ -238,7 +238,7 @@ def _what_it_deploys(application: Object) -> list[object]:
 
 
 def _objects_of(application: Object) -> list[ObjectKey]:
-    return [ObjectKey.parse(resource_name(entry)) for entry in in_git(application)]
+    return [ObjectKey.parse(resource_name(entry)) for entry in in_git(application) if not entry.get("hook")]
 
 
 def _new_releases(request: FolderRequest, taken: Collection[str]) -> Iterator[Object]:
@@ -272,18 +272,37 @@ def _names_of_the_owner(on_talos: ClusterObjects) -> set[str]:
     return applications.keys() - {entry["name"] for entry in value_at(applications.get(ROOT), "status.resources") or ()}
 
 
-def _obstacle(key: ObjectKey, installation: Installation, request: FolderRequest) -> str:
-    """Why Talos must not get an Application of the platform. "": it describes just what the plan has installed."""
+def _division_of_chart(key: ObjectKey, installation: Installation, request: FolderRequest) -> Division:
+    """What Talos gets of an Application whose chart a task installs. What else it deploys is copied, or has to be skipped."""
+    fates = request.fates
+    if not _deploys_more(key, installation, request):
+        return Division({}, _obstacle(key, installation, request))
     assignment = request.assignment
-    application, options = assignment.objects[key], chart_source(assignment.objects[key]).get("helm") or {}
+    deployed = _objects_of(assignment.objects[key])
+    of_chart = {other for other in deployed if fates and other in assignment.objects and fates.origins.comes_with_a_chart(other)}
+    # Only the overrides keep Rook's charts from changing the pools of both clusters.
+    if fates is None or of_chart.isdisjoint(assignment.index.workloads) or any(other.kind.endswith(".ceph.rook.io") for other in deployed):
+        return Division({}, "it deploys more than the plan installs")
+    others = [other for other in deployed if other not in of_chart or other.kind in CHILDREN or assignment.places[other].assignment == "left-behind"]
+    return Division(divide(fates, others, request.waiting).left_out, _obstacle(key, installation, request))
+
+
+def _deploys_more(key: ObjectKey, installation: Installation, request: FolderRequest) -> bool:
+    """Whether an Application has more than the chart that the plan has installed."""
+    assignment = request.assignment
     are_taken_out = any(value is None and DEPLOYS_APPS.fullmatch(path) for path, value in installation.overrides.items())
     deployers = set(assignment.index.of_kind("Application", "ApplicationSet"))
     running = {name for name, app in assignment.apps.items() if app.workloads and name not in request.installed}
     of_running_apps = (other for other in assignment.keys("app") if assignment.places[other].apps[0] in running)
     others = {*assignment.keys("left-behind"), *of_running_apps, *deployers} - (deployers if are_taken_out else set())
-    deploying = [source for source in sources_of(application) if source.get("chart") or source.get("path")]
-    if len(deploying) > 1 or key in map(assignment.deployers.source_of, others):
-        return "it deploys more than the plan installs"
+    deploying = [source for source in sources_of(assignment.objects[key]) if source.get("chart") or source.get("path")]
+    return len(deploying) > 1 or key in map(assignment.deployers.source_of, others)
+
+
+def _obstacle(key: ObjectKey, installation: Installation, request: FolderRequest) -> str:
+    """Why Talos must not get an Application of the platform. "": it has its chart as the plan has installed it."""
+    assignment = request.assignment
+    application, options = assignment.objects[key], chart_source(assignment.objects[key]).get("helm") or {}
     if any(key in app.deployed_by for name, app in assignment.apps.items() if name in request.waiting):
         return "its app is not committed"
     if installation.other_layers != len(options.get("valueFiles") or ()) or installation.release != (options.get("releaseName") or key.name):

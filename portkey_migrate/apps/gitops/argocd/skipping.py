@@ -19,7 +19,7 @@ _SKIP = {"argocd.argoproj.io/hook": "Skip"}
 
 def stubs(application: Object, skipped: Collection[ObjectKey]) -> list[Object]:
     """They have only the names of these objects of an Application of K3s."""
-    found = []
+    found: list[Object] = []
     for entry in (entry for entry in in_git(application) if ObjectKey.parse(resource_name(entry)) in skipped):
         version = "/".join(filter(None, (entry.get("group"), entry.get("version") or "v1")))
         names = {field: entry[field] for field in ("name", "namespace") if entry.get(field)}

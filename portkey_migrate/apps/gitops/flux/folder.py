@@ -25,6 +25,7 @@ _PLAIN_FIELDS = (
     *("components", "decryption", "deletionPolicy", "dependsOn", "force", "healthChecks", "ignoreMissingComponents", "interval", "namePrefix"),
     *("nameSuffix", "path", "prune", "retryInterval", "serviceAccountName", "sourceRef", "targetNamespace", "timeout", "wait"),
 )
+_BY_HAND = "no Kustomization deploys it. Upgrade its release with Helm, or add it to this directory"
 _SIZE = re.compile(r"\d{1,4}[KMGT]i")
 
 
@@ -78,7 +79,13 @@ class FluxFolder:
             left_out=dict(self._left_out()),
         )
 
+    def _applied_by_hand(self) -> list[ObjectKey]:
+        """The HelmReleases of the copied platform that are in no Kustomization, and that Talos lacks."""
+        releases = self._assignment.keys("platform", RELEASE) if self._request.fates else ()
+        return [key for key in releases if self._assignment.deployers.source_of(key) is None and key not in self._request.on_talos]
+
     def _left_out(self) -> Iterator[tuple[ObjectKey, str]]:
+        yield from ((key, _BY_HAND) for key in self._applied_by_hand())
         for key, kustomization in self._all.items():
             reason = self._obstacles.get(key) or self._exclusion(kustomization) or "Talos has its own"
             yield key, reason
@@ -194,6 +201,8 @@ class FluxFolder:
                 if is_workload or other.kind in (RELEASE, "ReplicationDestination", "Job"):
                     why = kustomization.among.obstacles.get(other) or _reason_of(other, self._request.fates)
                     notes[f"{other.kind.partition('.')[0]} that Git deploys only on K3s{why and f', because {why}'}"].append(other.name)
+        for key in self._applied_by_hand():
+            notes[f"HelmRelease that Talos does not get, because {_BY_HAND}"].append(key.name)
         return dict(sorted(notes.items()))
 
 

@@ -6,9 +6,9 @@ from portkey_migrate.apps.copies.copying import StepOnTalos
 from portkey_migrate.apps.gitops.engine import folder_request, objects_on_talos
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, progress_of
-from portkey_migrate.apps.gitops.flux.on_talos import DELETION
 from portkey_migrate.apps.gitops.flux.steps import BringAlong, deployers_on_talos, return_to_flux
 from portkey_migrate.apps.gitops.folder import ROOT
+from portkey_migrate.apps.gitops.patches import DELETION
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS

@@ -1,4 +1,4 @@
-"""The directories below `talos/helm/`, with which the owner upgrades the Helm releases that were copied from K3s.
+"""The directories below talos/helm, with which the owner upgrades the Helm releases that were copied from K3s.
 
 A copied revision lists all that its chart has rendered on K3s. What Talos lacks of that has stayed behind, and the patches keep it out.
 """

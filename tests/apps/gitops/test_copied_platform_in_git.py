@@ -20,6 +20,7 @@ from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.inspection.network.route_addresses import GATEWAY
 from portkey_migrate.inspection.platform.components import Terms
 from portkey_migrate.inspection.platform.fates import Fates
+from tests.apps.gitops import test_application_sets as sets
 from tests.apps.gitops import test_argocd_folder as argocd
 from tests.apps.gitops import test_argocd_takeover as takeover
 from tests.apps.gitops import test_flux_folder as flux
@@ -136,6 +137,14 @@ def test_application_with_an_installed_chart_and_a_directory_skips_only_what_sta
     request = request_for([*website("wiki", "wiki"), argocd.application("wiki"), *home], tasks=[task])
     folder = build(replace(request, tasks=[*request.tasks, task]))
     assert (skipped(folder), len(argocd.specs(folder)["Application disks"]["sources"])) == ({"disks": ["DaemonSet kured"]}, 3)
+
+
+def test_application_set_does_not_generate_an_application_that_skips_objects():
+    owner = sets.generator()
+    application, *objects = deploying("edge", TRAEFIK, KURED)
+    application["metadata"] = sets.generated(owner, "edge")["metadata"]
+    folder = argocd_folder(owner, application, *objects)
+    assert (sets.left_out(folder)[2], len(argocd.specs(folder)["Application edge"]["sources"])) == (["edge"], 2)
 
 
 def test_parent_keeps_its_projects_except_the_one_that_it_needs_itself():

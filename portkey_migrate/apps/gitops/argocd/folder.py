@@ -211,6 +211,8 @@ class _Folder:
 
     def _stays_generated(self, key: ObjectKey, moved: Collection[str]) -> bool:
         """Whether its ApplicationSet would start nothing on Talos, and change nothing that runs there."""
+        if key in self._skipped:  # the template lacks the source with its stubs
+            return False
         copy = self._copy_of(key)
         owner = self._copy_of(ObjectKey("ApplicationSet", "", generator_of(copy))) if copy else None
         is_generated = copy is not None and owner is not None and not application_sets.leaves_out(owner, copy)

@@ -25,6 +25,7 @@ CUSTOM_RESOURCES = {
     "argocd": [("argoproj.io/v1alpha1", False, "Application AppProject"), ("argoproj.io/v1alpha1", True, "ApplicationSet")],
     "cert-manager": [("cert-manager.io/v1", True, "Certificate ClusterIssuer Issuer")],
     "longhorn": [("longhorn.io/v1beta2", False, "InstanceManager Replica")],
+    "k3s-charts": [("helm.cattle.io/v1", True, "HelmChart HelmChartConfig")],
     "volsync": [("volsync.backube/v1alpha1", True, "ReplicationDestination ReplicationSource")],
 }
 

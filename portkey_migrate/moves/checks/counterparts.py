@@ -66,7 +66,8 @@ class Counterparts:
         if has_kind_of_one_cluster(key) or is_state(key, self._assignment) or key.kind == "HelmChartConfig":
             return True
         manifest = self._assignment.objects[key]
-        is_of_the_owner = is_custom(key) or (kubectl_creators(manifest) and "kubernetes.io/bootstrapping" not in ObjectMeta(manifest).labels)
+        is_certain = key.kind == DEFINITION or "kubernetes.io/bootstrapping" in ObjectMeta(manifest).labels
+        is_of_the_owner = is_custom(key) or (kubectl_creators(manifest) and not is_certain)
         return not is_of_the_owner and is_built_in(key, self._assignment)
 
     def _is_expected_of_its_owner(self, key: ObjectKey) -> bool:

@@ -79,7 +79,7 @@ def test_operators_find_their_keys_and_ids_on_talos(home):
     assert all((*of_the_platform, *of_the_apps))
 
     said = home.do("advance task copy-platform", status=None)
-    assert "Workspace/workspace-system/derived has another status.id on Talos" in said
+    assert "operators-have-their-state: Workspace/workspace-system/derived has another status.id on Talos" in said
     assert state_of_the_platform(home.target) == of_the_platform
     assert len(home.accept_losses(said)) == 1
     home.do("advance task copy-platform")

@@ -1,6 +1,5 @@
 """`copy-platform` between two real API servers gives an unknown operator its Secret and its `status`. The test acts as that operator."""
 
-import base64
 import json
 import socket
 from copy import deepcopy
@@ -15,11 +14,10 @@ __all__ = ["owner"]
 STATUS = {"id": "id-of-k3s", "ready": True, "observedGeneration": 1, "conditions": [{"type": "Heated", "status": "True"}]}
 KEY = {"key": "a2V5LW9mLWszcw=="}
 
-CERTIFICATE = SECRET | {"data": {"key": base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()}}
 LOGIN = SECRET | {"data": {"key": "bG9naW4="}}
 
 
-def define(owner, *, subresource=True, required=(), secret=CERTIFICATE):
+def define(owner, *, subresource=True, required=(), secret=SECRET):
     """`secret`: that of the operator. With a login it can act outside, so its Kettles come with the last task."""
     definition = deepcopy(DEFINITION)
     version = definition["spec"]["versions"][0]

@@ -1,5 +1,6 @@
 """`copy-platform` between two real API servers: with passing errors, and for a Talos that has older objects. No Pod runs."""
 
+import base64
 import json
 import subprocess
 from contextlib import closing
@@ -39,7 +40,8 @@ POD = {
     },
 }
 DEFINITION = definition("litres", "allowedNetworks")
-SECRET = manifest("v1", "Secret", "kettle-tls", data={"key": "b2YtazNz"})
+#: With a login in place of a certificate, the operator could act outside, and its Kettles would come with the last task.
+SECRET = manifest("v1", "Secret", "kettle-tls", data={"key": base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()})
 ACCOUNT = manifest("v1", "ServiceAccount", "kettle")
 SERVICE = manifest("v1", "Service", "kettle", spec={"selector": {"app": "kettle"}, "ports": [{"port": 443}]})
 KETTLE = manifest("tea.example.org/v1", "Kettle", "kitchen", spec={"litres": "2", "allowedNetworks": "198.51.100.0/24"})

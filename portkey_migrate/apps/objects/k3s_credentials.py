@@ -1,4 +1,4 @@
-"""Names the objects with a credential that only K3s accepts, and the token Secrets that get another value (facts/kubernetes#stored-tokens)."""
+"""Names the objects with a credential that only K3s accepts, and the token Secrets that get another value (facts/kubernetes#token-reviews)."""
 
 import json
 from collections.abc import Iterator
@@ -30,7 +30,7 @@ _OWN_FILES = "let the Pod use `token` and `ca.crt` in /var/run/secrets/kubernete
 @check(
     real_case="test_own_cluster.py::test_credentials_of_k3s_are_named_before_the_move",
     reads=("source",),
-    sources="facts/kubernetes#stored-tokens",
+    sources="facts/kubernetes#token-reviews",
 )
 def no_k3s_credential_is_stored(context: Context) -> CheckResult:
     """No Secret, ConfigMap or workload of the app or the platform has a token or the CA of K3s, and each token Secret is read in the cluster."""

@@ -1,4 +1,4 @@
-"""Finds the workloads with a token for a service outside the cluster, which verifies it by the public key of K3s (facts/kubernetes#stored-tokens)."""
+"""Finds the workloads with a token for a service outside the cluster, which verifies it by the public key of K3s (facts/kubernetes#token-reviews)."""
 
 import re
 from collections.abc import Iterator, Mapping

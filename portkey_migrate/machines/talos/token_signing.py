@@ -92,7 +92,7 @@ class MakeSecretsWithKeyOfK3s(MakeSecrets):
 @check(
     real_case="test_own_cluster.py::test_login_outside_the_cluster_needs_the_key_of_k3s",
     needs_target=False,
-    sources="facts/kubernetes#stored-tokens, facts/k3s#the-key-of-serviceaccount-tokens, facts/talos#the-key-of-serviceaccount-tokens",
+    sources="facts/kubernetes#token-reviews, facts/k3s#options-of-a-node, facts/talos#secrets",
 )
 def talos_signs_like_k3s(context: Context) -> CheckResult:
     """Talos has the signing key and the issuer of K3s, if a token is for an audience outside the cluster or you have chosen them yourself."""

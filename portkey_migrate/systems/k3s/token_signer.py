@@ -1,4 +1,4 @@
-"""How K3s signs the tokens of ServiceAccounts, by the options in the Node of a server (facts/k3s#the-key-of-serviceaccount-tokens)."""
+"""How K3s signs the tokens of ServiceAccounts, by the options in the Node of a server (facts/k3s#options-of-a-node)."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple

@@ -1,4 +1,4 @@
-"""Finds the CA of a cluster and the tokens of its ServiceAccounts in a text, and tells only that they are there (facts/kubernetes#stored-tokens)."""
+"""Finds the CA of a cluster and the tokens of its ServiceAccounts in a text, and tells only that they are there (facts/kubernetes#token-reviews)."""
 
 import base64
 import json

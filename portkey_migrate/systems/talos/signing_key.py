@@ -1,4 +1,4 @@
-"""The key and the issuer of ServiceAccount tokens in the files for Talos (facts/talos#the-key-of-serviceaccount-tokens).
+"""The key and the issuer of ServiceAccount tokens in the files for Talos (facts/talos#secrets).
 
 The key is a secret, so it does not leave this package, and no error quotes it.
 """

@@ -96,7 +96,7 @@ def _how_to_get(key: ObjectKey, fates: Fates) -> str:
     if key in fates.assignment.index.workloads:
         return "install this component on Talos"
     if key in fates.assignment.index.owners:
-        return "the events of its owner on Talos say why its controller has not created it"
+        return "repair its controller on Talos; the events of its owner can say what that lacks"
     return "add it to `copies` of a task, and run that task"
 
 

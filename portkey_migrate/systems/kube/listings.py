@@ -34,6 +34,8 @@ _DEFINITION = "CustomResourceDefinition"
 _CONVERTER = "conversion.webhook.clientConfig.service"
 #: A field of a listed Secret of K3s that has only certificates and their keys.
 IS_CERTIFICATE = "isCertificate"
+_PEM = base64.b64encode(b"-----BEGI").decode()
+_CERTIFICATE = base64.b64encode(b"-----BEGIN CERTIFICAT").decode()
 _PAGE_SIZE = "500"
 _CONNECTIONS = 3  # for the lists of all kinds. Each holds a page in the memory of the API server, which can be a small board
 
@@ -135,8 +137,9 @@ def _has_conversion_webhook(definition: Manifest) -> bool:
 
 
 def _is_certificate(secret: Manifest) -> bool:
-    values = [base64.b64decode(value or "") for value in (secret.get("data") or {}).values()]
-    return any(b"-----BEGIN CERTIFICATE" in value for value in values) and all(value.startswith(b"-----BEGIN ") for value in values if value)
+    """Whether each value is in PEM, and one is a certificate. The values are in base64."""
+    values = [value for value in (secret.get("data") or {}).values() if value]
+    return any(value.startswith(_CERTIFICATE) for value in values) and all(value.startswith(_PEM) for value in values)
 
 
 def _place(manifest: Manifest) -> tuple[str, str]:

@@ -54,11 +54,11 @@ def test_app_with_data_gets_the_digest_that_ran_before_it_stopped(tmp_path):
 @pytest.mark.parametrize(
     ("registry", "lines", "words"),
     [
-        ("ghcr.io", ["hub wiki"], "no image is lost"),
-        ("hub.example", ["hub", "wiki"], "no image is lost"),
+        ("ghcr.io", ["hub wiki"], "no image was found that only K3s has"),
+        ("hub.example", ["hub", "wiki"], "no image was found that only K3s has"),
         ("hub.example", ["hub wiki"], "app/hub, which does not start before it"),
         ("192.0.2.30:5000", ["wiki", "hub"], "app/hub, which does not start before it"),
-        ("localhost:30500", ["hub", "wiki"], "no image is lost"),
+        ("localhost:30500", ["hub", "wiki"], "no image was found that only K3s has"),
         ("wiki.example", ["hub", "wiki"], "no other app brings"),
         ("192.0.2.1:5000", ["hub", "wiki"], "no other app brings"),
     ],

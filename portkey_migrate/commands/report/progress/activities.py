@@ -53,7 +53,7 @@ _STEPS = (
     ("", "Switch users to K3s", "close-to"),
     ("Pull the image tags", "", "resolve-tags"),
     ("Restore the image tags", "", "unpin-images"),
-    ("", "", "pin-images-back delete-failed-pod"),
+    ("", "", "pin-images-back delete-failed-pod clear-status"),
     ("Carry the settings back", "", "carry-setting"),
     ("Unmount the data disk", "", "unmount-on-k3s unmount-on-talos"),
     ("Mount the data disk", "", "mount-on-k3s mount-on-talos"),

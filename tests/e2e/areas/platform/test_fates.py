@@ -50,6 +50,7 @@ def test_objects_arrive_whatever_their_names_and_each_fate_is_verified(home):
     assert [content(home.target, path) for path in COPIED] == [content(home.source, path) for path in COPIED]
     assert "nightly" not in home.target.kubectl("get", "schedules.velero.io", "--all-namespaces")
 
+    home.do("advance app blog --to protected")
     home.site.set_addresses(["blog.home.arpa"], home.target.machine.address)
     said = home.advance_until("Talos has no counterpart of ServiceAccount/default/handler")
     assert len(home.accept_losses(said)) == 1

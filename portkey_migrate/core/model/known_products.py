@@ -59,6 +59,7 @@ _TALOS_PATHS = [{"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": ["/var/mn
 #: An image belongs to the first row that matches it. Charts are installed in this order.
 ROWS = (
     Product("coredns", "coredns coredns-coredns k8s-dns-node-cache", stays_on_k3s=True),
+    Product("tetragon", "tetragon tetragon-operator", acts_outside=True),  # from the makers of Cilium, and no part of it
     Product("cilium", "cilium/* cilium cilium-envoy hubble-relay hubble-ui cilium-cilium cilium-operator*", "https://helm.cilium.io",
             Versions("1.20.5", has_run="1.20.5"), "cilium.io",
             title="Cilium", stays_on_k3s=True, resources_act_outside=True, passive="CiliumGatewayClassConfig",

@@ -84,6 +84,10 @@ def test_objects_of_a_workload_in_no_app_are_not_copied():
     assert Fates(assignment, Terms()).to_copy == set()
 
 
+def test_tetragon_is_no_part_of_cilium():
+    assert ways([workload("DaemonSet/kube-system/tetragon", image="quay.io/cilium/tetragon:v1.6.0")]) == {"tetragon": "copied"}
+
+
 def test_task_for_a_plugin_does_not_stand_for_its_product():
     certs = workload("Deployment/certs/certs", image="quay.io/jetstack/cert-manager-controller:v1.18.2")
     assert ways([certs], tasks=[Task("install-cert-manager-webhook-dns", "run")]) == {"certs": "copied"}

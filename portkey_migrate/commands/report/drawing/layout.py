@@ -140,7 +140,7 @@ def _cramped(table_: Table, wide: Sequence[int], notes: Sequence[int]) -> bool:
 def _texts_below(table_: Table, below: Sequence[int], row: Sequence[str]) -> list[str]:
     """The texts below a row. Short cells share a line. Each note has its own line, the first one without its title."""
     used = [n for n in below if row[n] not in ("", "-")]
-    short = [f"{_label(table_.columns[n])}: {row[n]}" for n in used if not table_.columns[n].below]
+    short = [f"{_label(table_.columns[n])}: {row[n]}" if table_.columns[n].title else row[n] for n in used if not table_.columns[n].below]
     first = next((n for n in below if table_.columns[n].below), None)
     notes = [row[n] if n == first else f"{_label(table_.columns[n])}: {row[n]}" for n in used if table_.columns[n].below]
     return [*([", ".join(short)] if short else []), *notes]

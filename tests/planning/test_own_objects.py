@@ -177,6 +177,15 @@ def test_what_acts_outside_is_copied_when_k3s_is_about_to_end(tmp_path, found):
     assert plan.subjects()[-4:] == ["task/k3s-may-end", "task/copy-what-acts-outside", "node/n1", "node/n2"]
 
 
+def test_revisions_of_a_release_come_after_its_schedule(tmp_path):
+    release = of_release("edge", "velero")
+    revision = manifest("Secret/edge/sh.helm.release.v1.velero.v1", labels={"owner": "helm", "name": "velero"})
+    home = home_with(
+        [workload("Deployment/edge/velero", image="velero/velero", **release), manifest("Schedule.velero.io/edge/all", **release), revision]
+    )
+    assert [*plan_of(home, tmp_path).tasks][-2:] == ["copy-what-acts-outside", "copy-helm-releases"]
+
+
 def test_accounts_of_the_controllers_of_kubernetes_are_not_copied():
     account = {"kind": "ServiceAccount", "namespace": "kube-system", "name": "namespace-controller"}
     bound = binding("ClusterRoleBinding//system:controller:namespace-controller", account)

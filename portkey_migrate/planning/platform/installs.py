@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS
-from portkey_migrate.core.cluster.names import is_default_class
+from portkey_migrate.core.cluster.names import FLUX, is_default_class
 from portkey_migrate.core.cluster.workloads import BUILT_IN
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -122,14 +122,25 @@ def tasks_after_dns(home: Home) -> Iterator[Item]:
 
 
 def tasks_after_apps(home: Home) -> Iterator[Item]:
-    if copied.has_task(home) and copied.fates(home).later_revisions:
-        yield Item({"task": COPY_HELM_RELEASES}, "runs only now, because a `helm upgrade` creates what a release lacks")
+    """Flux needs the revisions before it takes over. Otherwise they wait for the last objects, which a `helm upgrade` would create."""
+    if home.products[1].gitops == FLUX or not _last_objects(home):
+        yield from _copy_revisions(home)
 
 
 def tasks_before_k3s_ends(home: Home) -> Iterator[Item]:
-    if last := sorted(copied.fates(home).last.difference(home.on_talos.cluster)):
+    if last := _last_objects(home):
         kinds = listed([*dict.fromkeys(short_kind(key) for key in last if key.kind not in ("Secret", "ConfigMap"))] or ["Secret"])
         yield Item({"task": COPY_WHAT_ACTS_OUTSIDE}, f"runs only now, because both clusters act on each {kinds}")
+        yield from _copy_revisions(home) if home.products[1].gitops != FLUX else ()
+
+
+def _last_objects(home: Home) -> list[ObjectKey]:
+    return sorted(copied.fates(home).last.difference(home.on_talos.cluster))
+
+
+def _copy_revisions(home: Home) -> Iterator[Item]:
+    if copied.has_task(home) and copied.fates(home).later_revisions:
+        yield Item({"task": COPY_HELM_RELEASES}, "runs only now, because a `helm upgrade` creates what a release lacks")
 
 
 def _forwards_all_names_to_an_app(home: Home) -> bool:

@@ -184,6 +184,13 @@ def test_key_that_the_operator_has_generated_again_blocks():
     assert "another key" in refusal.message
 
 
+def test_id_that_the_operator_has_replaced_blocks_whoever_has_created_its_object():
+    objects = named_cluster(random.Random(1))  # noqa: S311 (a seed makes a failure repeatable)
+    objects["resource"]["status"] = {"accountId": "of-k3s"}
+    [refusal] = refusals(objects, [*after_the_tasks(objects), objects["resource"] | {"status": {"accountId": "of-talos"}}])
+    assert "has another status.accountId on Talos" in refusal.message
+
+
 def test_object_that_talos_had_already_is_compared_whoever_has_made_it():
     objects = named_cluster(random.Random(1))  # noqa: S311 (a seed makes a failure repeatable)
     objects["setting"]["data"] = {"zone": "home"}

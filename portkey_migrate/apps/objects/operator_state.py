@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from portkey_migrate.apps.objects.health import subject_of_the_platform
-from portkey_migrate.apps.operators.status import ids_of, values_of
+from portkey_migrate.apps.operators.status import replaced_ids
 from portkey_migrate.apps.operators.steps import has_other_values, lacking_status, refuses_status
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
 from portkey_migrate.core.checks import check
@@ -56,6 +56,5 @@ def _lost_status(key: ObjectKey, original: Object, copy: Object, context: Contex
     lacking = lacking_status(original, copy)
     if lacking and refuses_status(key, lacking, context):
         return f"cannot get {listed(sorted(lacking))} on Talos, because the API server refuses the patch"
-    on_talos = values_of(copy)
-    replaced = sorted(path for path, value in ids_of(original).items() if on_talos.get(path) != value)
+    replaced = replaced_ids(original, copy)
     return f"has another {listed(replaced)} on Talos than on K3s" if replaced else ""

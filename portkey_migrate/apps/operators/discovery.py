@@ -5,11 +5,10 @@ from collections.abc import Set as AbstractSet
 
 from portkey_migrate.apps.operators.status import carried_status
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
-from portkey_migrate.core.model.known_products import products_of_kind
+from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import Object, is_custom, products_of
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.object_rules import is_unknown
 
@@ -26,7 +25,7 @@ def state_of_app(assigned: AssignedApp, assignment: Assignment) -> OperatorState
 def state_of_copies(copied: Iterable[ObjectKey], new: AbstractSet[ObjectKey], assignment: Assignment) -> OperatorState:
     """`new`: the copies that this run of a task creates. Any other has been in use on Talos, so it keeps what it has there."""
     pairs = _with_owners((key for key in copied if key.kind in ("Secret", "ConfigMap")), assignment)
-    return _state((pair for pair in pairs if not new.isdisjoint(pair) and not _has_a_product(pair[1])), new, assignment)
+    return _state((pair for pair in pairs if not new.isdisjoint(pair) and not products_of(pair[1])), new, assignment)
 
 
 def is_named_by(reference: Object, owner: ObjectKey) -> bool:
@@ -53,9 +52,4 @@ def _with_owners(settings: Iterable[ObjectKey], assignment: Assignment) -> Itera
 
 
 def is_of_an_unknown_operator(key: ObjectKey) -> bool:
-    return is_unknown(key.kind) and not is_kubernetes_group(group_and_kind(key.kind)[0]) and not _has_a_product(key)
-
-
-def _has_a_product(key: ObjectKey) -> bool:
-    group, kind = group_and_kind(key.kind)
-    return bool(products_of_kind(f"{kind}.{group}"))
+    return is_unknown(key.kind) and is_custom(key) and not products_of(key)

@@ -37,6 +37,12 @@ def ids_of(resource: Object) -> Fields:
     return {path: value for path, value in values_of(resource).items() if _is_id(path) or (len(uid) == _START_OF_A_UID and uid in str(value))}
 
 
+def replaced_ids(original: Object, copy: Object) -> list[str]:
+    """The paths of the IDs that a copy lacks, or has with another value."""
+    on_talos = values_of(copy)
+    return sorted(path for path, value in ids_of(original).items() if on_talos.get(path) != value)
+
+
 def values_of(resource: Object) -> Fields:
     """Like `carried_status`, with a path for each item of a list."""
     return dict(leaf for path, value in carried_status(resource).items() for leaf in _leaves(path, value))

@@ -133,5 +133,10 @@ def is_untouched_account(account: Object) -> bool:
     return ObjectMeta(account).name == "default" and not without_settings_of_engines(cleaned("ServiceAccount", account))
 
 
+def is_still_to_copy(found: Object | None) -> bool:
+    """Whether Talos has no object of a name, or only the account that Kubernetes creates with each namespace."""
+    return found is None or (found.get("kind") == "ServiceAccount" and is_untouched_account(found))
+
+
 def digest_of(content: object) -> str:
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]

@@ -20,7 +20,7 @@ from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS, K3S_
 from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, is_common_namespace, is_custom, products_of, short_kind
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.address_requests import requests_of
-from portkey_migrate.inspection.objects.object_rules import is_unknown
+from portkey_migrate.inspection.objects.object_rules import is_still_to_copy, is_unknown
 from portkey_migrate.inspection.objects.writers import SEALING_KEY, original_of
 from portkey_migrate.inspection.platform.components import Component, Terms, Way, components_of
 from portkey_migrate.inspection.platform.exceptions import ARGOCD_SECRET, Exceptions
@@ -73,7 +73,7 @@ class Fates:
         if key in self._named or (self.terms.has_copy_task and key in self._copied) or (self._has_last_task and key in self.last):
             return _COPIED
         if key in self._copied or key in self.last:
-            return Fate("replaced", "Talos has its own") if key in self.terms.on_talos else Fate("", "no task copies them")
+            return Fate("", "no task copies them") if is_still_to_copy(self.terms.on_talos.get(key)) else Fate("replaced", "Talos has its own")
         if key.kind == "Namespace":
             return self._of_namespace(key)
         if reason := self.staying.get(key):  # Git may bring what the plan only keeps from acting twice

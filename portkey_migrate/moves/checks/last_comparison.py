@@ -6,21 +6,24 @@ from dataclasses import replace
 from portkey_migrate.apps.copies.platform_records import read_records
 from portkey_migrate.apps.copies.platform_repetition import AS_ADMINISTRATOR, how_to_repeat
 from portkey_migrate.apps.objects.health import subject_of_the_platform
+from portkey_migrate.apps.operators.discovery import is_of_an_unknown_operator
+from portkey_migrate.apps.operators.status import replaced_ids
 from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE
 from portkey_migrate.apps.platform.copy.checks import conflicts, names_of
 from portkey_migrate.apps.secrets.remedies import make_equal
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.findings import report
+from portkey_migrate.core.findings import accepts, report
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import COPY_PLATFORM, COPY_WHAT_ACTS_OUTSIDE, FINISH_TASK, CopiedObjects
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.deployers import is_deployer
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, read_cluster
-from portkey_migrate.inspection.objects.object_rules import rule_of
+from portkey_migrate.inspection.objects.object_rules import is_still_to_copy, rule_of
 from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.platform.one_cluster import is_built_in
 from portkey_migrate.inspection.platform.origins import is_helm_revision
@@ -78,9 +81,17 @@ def _without_counterpart(fates: Fates, on_talos: ClusterObjects, context: Contex
         yield report(context, "missing", names_of(keys), what, fix, subject=subject, cluster="both")
     for key, entries in counterparts.with_other_values():
         [name] = names_of([key])
+        if accepts(context.plan, Finding(subject, "operator-state", name)):
+            continue
         original, copy = (context.get(key.ref(side)).object or {} for side in CLUSTERS)
         fixes = [*make_equal(original, copy, context)] if key.kind == "Secret" else "if data depends on the value of K3s, write it into that object"
         yield report(context, "settings", [name], f"on Talos, a controller has given {name} another {listed(entries)}", fixes, subject=subject)
+    for key in sorted(fates.to_copy | fates.last):
+        if key in on_talos and is_of_an_unknown_operator(key) and (paths := replaced_ids(fates.assignment.objects[key], on_talos[key])):
+            [name] = names_of([key])
+            what = f"{name} has another {listed(paths)} on Talos than on K3s"
+            fix = "if the ID of K3s has to stay, write it into `status` on Talos, with `kubectl edit --subresource=status`"
+            yield report(context, "operator-state", [name], what, fix, subject=subject, cluster="both")
     yield from conflicts(fates, on_talos, context)
 
 
@@ -118,7 +129,8 @@ def _not_compared(fates: Fates, on_talos: ClusterObjects, context: Context) -> I
 def _absent(fates: Fates, on_talos: ClusterObjects | None) -> Iterator[ObjectKey]:
     """Helm deletes old revisions."""
     for key, manifest in fates.assignment.objects.items():
-        if not is_helm_revision(manifest) and (on_talos is None or not (key in on_talos or key.kind in on_talos.unread)):
+        is_absent = on_talos is None or (key.kind not in on_talos.unread and is_still_to_copy(on_talos.get(key)))
+        if is_absent and not (is_helm_revision(manifest) or is_still_to_copy(manifest)):
             yield key
 
 

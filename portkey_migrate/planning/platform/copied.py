@@ -14,6 +14,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.routes import OF_TRAEFIK, ROUTE_KINDS
 from portkey_migrate.inspection.objects.address_requests import requests_of
+from portkey_migrate.inspection.objects.object_rules import is_still_to_copy
 from portkey_migrate.inspection.platform.components import Component, Terms, Way, components_of, product_names
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS, Fates
 from portkey_migrate.planning.home import Home, once_per_home
@@ -56,7 +57,7 @@ def has_product(home: Home, name: str) -> bool:
 
 def missing(home: Home) -> set[ObjectKey]:
     """The objects of `copy-platform` that Talos lacks."""
-    return fates(home).to_copy.difference(home.on_talos.cluster)
+    return {key for key in fates(home).to_copy if is_still_to_copy(home.on_talos.cluster.get(key))}
 
 
 def has_task(home: Home) -> bool:

@@ -155,6 +155,17 @@ def test_older_objects_of_talos_stop_the_copy_until_their_remedies_are_followed(
     assert "198.51.100.0" not in said
 
 
+def test_account_that_each_namespace_gets_receives_the_logins_of_k3s(owner):
+    account = manifest("v1", "ServiceAccount", "default")
+    apply(owner, "source", account | {"imagePullSecrets": [{"name": "registry"}]})
+    apply(owner, "target", manifest("v1", "Namespace", NAMESPACE))
+    owner.run(f"kubectl --context=target -n {NAMESPACE} create --filename=-", account)
+    write_plan(owner)
+    owner.migrate(COPY)
+    copy = json.loads(owner.run(f"kubectl --context=target -n {NAMESPACE} get serviceaccount/default --show-managed-fields --output=json"))
+    assert (copy["imagePullSecrets"], has_fields_to_return(copy)) == ([{"name": "registry"}], False)
+
+
 def test_task_with_copies_refuses_another_secret_and_follows_k3s(owner):
     named = [found for found in OBJECTS if found["kind"] not in ("Deployment", "Kettle")]
     copies = ["/".join((found["kind"], *([] if found["kind"].startswith("Cluster") else [NAMESPACE]), found["metadata"]["name"])) for found in named]

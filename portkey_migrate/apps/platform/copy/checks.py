@@ -31,6 +31,7 @@ from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects,
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE
 from portkey_migrate.inspection.nodes.talos_nodes import patch_lines
+from portkey_migrate.inspection.objects.object_rules import is_still_to_copy
 from portkey_migrate.inspection.platform.components import Way
 from portkey_migrate.inspection.platform.fates import DEFINITION, Fates
 from portkey_migrate.inspection.platform.origins import is_helm_revision
@@ -56,9 +57,10 @@ def platform_can_be_copied(context: Context) -> CheckResult:
     fates = read_fates(context)
     workloads = sorted(key for key in fates.to_copy if key.kind in BUILT_IN)
     results = [*_undecided(fates), *_left_operators(fates), *_gated_kinds(fates, context), *_permissions(fates, context)]
-    for key in workloads if not is_platform_copied(context) or context.subject == _SUBJECT else ():
+    is_ahead = not is_platform_copied(context) or context.subject == _SUBJECT
+    for key in workloads if is_ahead else ():
         results += [*_directories(key, fates, context), *_nodes(key, fates, context), *_volumes(key, fates, context), *_images(key, context)]
-    if context.subject == _SUBJECT and context.clusters_run_together and may_repeat(context):
+    if is_ahead and context.clusters_run_together and may_repeat(context):
         results += conflicts(fates, read_cluster(context, "target"), context)
     copied = [component for component in fates.components if component.way is Way.COPIED]
     result = worst_of(results, ok(f"{count(len(copied), 'component')} and {count(len(fates.to_copy), 'object')} can be copied"))
@@ -133,7 +135,7 @@ def conflicts(fates: Fates, on_talos: ClusterObjects, context: Context) -> Itera
     """The objects that Talos had already, with other values. Each cluster has its own CRDs, volumes and Helm history."""
     records = read_records(context)
     recorded = {*records.copies, *records.changed_on_k3s}
-    present = [key for key in sorted(fates.to_copy | fates.last) if key in on_talos and key not in recorded and key.kind not in _OWN_KINDS]
+    present = [key for key in sorted((fates.to_copy | fates.last) - recorded) if not (is_still_to_copy(on_talos.get(key)) or key.kind in _OWN_KINDS)]
     of_components = _kept_by_components_of_talos(fates) if present else set()
     compared = (key for key in present if key not in of_components and not _is_up_to_talos(on_talos[key], context))
     differing = {key: fields for key in compared if (fields := lacking_fields(key, context))}

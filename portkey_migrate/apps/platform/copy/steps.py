@@ -28,7 +28,7 @@ from portkey_migrate.inspection.nodes.placement import is_selected
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.address_requests import requests_of
 from portkey_migrate.inspection.objects.metadata import carried_metadata
-from portkey_migrate.inspection.objects.object_rules import cleaned, rule_of
+from portkey_migrate.inspection.objects.object_rules import cleaned, is_still_to_copy, rule_of
 from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain, log_excerpts
 from portkey_migrate.inspection.workloads.pod_security import needs_privileged
 from portkey_migrate.systems.kube import kube_of
@@ -101,7 +101,8 @@ class CopyOfTask(Step):
             return {MADE_BY_FIELD: context.key} if self.as_read("source", context) is not None else None
         records = records_of_earlier_runs(context)
         lacks_its_record = self.key in records.unrecorded and value_at(observed.object, MADE_BY_FIELD)
-        return {MARK_FIELD: context.key} if lacks_its_record or drift_of_copy(self.key, records, context) is Drift.OUTDATED else {}
+        is_new = lacks_its_record or (self.key not in records.copies and is_still_to_copy(observed.object))
+        return {MARK_FIELD: context.key} if is_new or drift_of_copy(self.key, records, context) is Drift.OUTDATED else {}
 
     def sent_only(self, context: Context) -> Fields:
         original = self.as_read("source", context)

@@ -32,6 +32,7 @@ from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, rea
 from portkey_migrate.inspection.assignment.reading import require_all_kinds
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects import writers
+from portkey_migrate.inspection.objects.object_rules import is_still_to_copy
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS, DEFINITION, Fates
 from portkey_migrate.inspection.platform.origins import is_helm_revision
 from portkey_migrate.inspection.platform.planned_copy import read_fates
@@ -64,7 +65,7 @@ def pending_objects(fates: Fates, records: Records, context: Context) -> set[Obj
     """What a repetition would bring."""
     new = fates.to_copy.difference(records.copies)
     on_talos = read_cluster(context, "target") if new else None
-    missing = {key for key in new if on_talos is not None and key not in on_talos and key.kind not in (*on_talos.unread, "Endpoints")}
+    missing = {key for key in new if on_talos is not None and is_still_to_copy(on_talos.get(key)) and key.kind not in (*on_talos.unread, "Endpoints")}
     drifts = drifts_of(fates, records, context)
     outdated = {key for key, drift in drifts.items() if drift is Drift.OUTDATED}
     return _without_overtaken_revisions(missing | outdated, fates, context) | ({COREFILE} if _has_new_dns_edits(fates, context) else set())

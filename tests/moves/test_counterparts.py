@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.apps.platform.copy.checks import names_of
+from portkey_migrate.apps.copies.platform_records import Record, Records
+from portkey_migrate.apps.platform.copy import checks
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Task
@@ -18,6 +19,7 @@ from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.platform.origins import Origins
 from portkey_migrate.inspection.platform.planned_copy import read_fates
 from portkey_migrate.moves.checks import last_comparison as comparison
+from portkey_migrate.moves.checks import other_values
 from tests.support.manifests import managed_by, manifest, of_release, operator, service, workload
 from tests.support.two_clusters import TwoClusters
 
@@ -39,7 +41,8 @@ class PlatformIsCopied(NothingBegun):
 def last_phase(monkeypatch):
     monkeypatch.setattr(comparison, "how_to_repeat", lambda *_: "repeat the copy")
     monkeypatch.setattr(comparison, "subject_of_the_platform", lambda _: "phase/end")
-    monkeypatch.setattr("portkey_migrate.apps.platform.copy.checks.subject_of_the_platform", lambda _: "phase/end")
+    for module in (checks, other_values):
+        monkeypatch.setattr(module, "subject_of_the_platform", lambda _: "phase/end")
 
 
 def named_cluster(chance):
@@ -138,7 +141,7 @@ def test_each_object_without_a_counterpart_blocks_until_it_is_accepted(seed):
 
 
 def line_for(found):
-    return Acceptance("phase/end", "missing", names_of([ObjectKey.of(found)])[0])
+    return Acceptance("phase/end", "missing", checks.names_of([ObjectKey.of(found)])[0])
 
 
 def always(*_arguments):
@@ -182,6 +185,21 @@ def test_key_that_the_operator_has_generated_again_blocks():
     objects = named_cluster(random.Random(1))  # noqa: S311 (a seed makes a failure repeatable)
     [refusal] = refusals(objects, [*after_the_tasks(objects), objects["generated key"] | {"data": {"key": "of-talos"}}])
     assert "another key" in refusal.message
+
+
+@pytest.mark.parametrize(("manager", "blocks"), [("postbox", True), ("kubectl-create", False)])
+def test_copied_key_without_an_owner_blocks_if_a_program_has_made_it_again(monkeypatch, manager, blocks):
+    """What the owner has made with kubectl, the owner may change on Talos."""
+    key = managed_by(manager, manifest("Secret/mail/dkim", data={"key": "of-k3s"}))
+    for module in (checks, other_values):
+        monkeypatch.setattr(module, "read_records", lambda _: Records({ObjectKey.of(key): Record("", "", "")}, (), ()))
+    assert bool(refusals({"key": key}, [key | {"data": {"key": "of-talos"}}])) == blocks
+
+
+def test_label_that_a_namespace_lacks_on_talos_blocks_with_its_command():
+    labels = {"owner": "anna", "pod-security.kubernetes.io/enforce": "baseline"}
+    [refusal] = refusals({"default": manifest("Namespace//default", labels=labels)}, [manifest("Namespace//default")])
+    assert "label namespace default owner=anna'" in str(refusal.fixes)
 
 
 def test_id_that_the_operator_has_replaced_blocks_whoever_has_created_its_object():

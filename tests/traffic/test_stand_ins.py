@@ -292,6 +292,13 @@ def test_namespaces_get_the_labels_that_policies_select(home):
     assert step.desired(context.get(step.ref(context)), context) == {"metadata.labels.name": "kube-system"}
 
 
+def test_namespace_that_talos_has_gets_the_label_that_a_webhook_selects(home):
+    webhooks = [{"name": "mesh.example.org", "namespaceSelector": {"matchLabels": {"mesh": "on"}}}]
+    configuration = {"kind": "MutatingWebhookConfiguration", "metadata": {"name": "mesh"}, "webhooks": webhooks}
+    home.source.put(configuration, namespace("shop", team="a", mesh="on"))
+    assert MakeNamespace("shop").desired(Observation(namespace("shop")), context_of(home)) == {"metadata.labels.mesh": "on"}
+
+
 @pytest.mark.parametrize(("types", "is_created"), [(["Ingress"], True), (["Egress"], False)])
 def test_entrance_gets_a_policy_only_where_callers_are_restricted(home, types, is_created):
     home.source.put(policy(policyTypes=types))

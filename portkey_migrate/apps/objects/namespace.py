@@ -19,6 +19,8 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
+from portkey_migrate.inspection.assignment.api_calls import WEBHOOK_CONFIGURATIONS
+from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.network_policies import namespace_keys
 from portkey_migrate.inspection.network.route_addresses import GATEWAY, readable
 from portkey_migrate.inspection.objects.metadata import carried_metadata
@@ -78,7 +80,7 @@ class MakeNamespace(Step):
 
 
 def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
-    """The labels by which a policy or a Gateway of K3s admits the namespace."""
+    """The labels by which a policy, a Gateway or a webhook of K3s selects the namespace."""
     if context.inventory is not None and not context.inventory.has_relays:
         return {}  # the export of an earlier release has no policies
     labels = {key: value for key, value in (value_at(namespace, "metadata.labels") or {}).items() if not key.startswith(_NOT_SELECTED)}
@@ -87,7 +89,15 @@ def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
     listeners = (listener for gateway in gateways or () for listener in value_at(gateway, "spec.listeners") or ())
     for selector in (value_at(listener, "allowedRoutes.namespaces.selector") or {} for listener in listeners):
         keys |= selector_keys(selector)
+    for configuration in chain.from_iterable(readable(context, "source", kind) or () for kind in WEBHOOK_CONFIGURATIONS if labels):
+        keys.update(*(selector_keys(webhook.get("namespaceSelector") or {}) for webhook in configuration.get("webhooks") or ()))
     return {f"metadata.labels.{escape_key(key)}": value for key, value in labels.items() if key in keys}
+
+
+def lacking_labels(original: Mapping[str, Any], copy: Mapping[str, Any]) -> dict[str, str]:
+    """The owner's labels of a namespace that its copy does not have."""
+    carried = {split_path(path)[-1]: value for path, value in carried_metadata(original).items() if path.startswith("metadata.labels.")}
+    return {key: value for key, value in carried.items() if not key.startswith(_NOT_SELECTED) and key not in ObjectMeta(copy).labels}
 
 
 class _OfClosingQuota(Step):

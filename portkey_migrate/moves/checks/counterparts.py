@@ -3,11 +3,9 @@
 It does not ask which rule has given that fate, so a wrong rule ends in a refusal and not in a loss.
 """
 
-from collections.abc import Iterator
 from functools import cached_property
 
 from portkey_migrate.apps.gitops.absent_deployers import reason_against_deployer
-from portkey_migrate.apps.secrets.remedies import differing_keys
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.deployers import is_deployer
@@ -44,23 +42,6 @@ class Counterparts:
             return not reason_against_deployer(key, self._context)
         return not (self._is_part_of_an_api(key) or self._is_part_of_a_component(key))
 
-    def with_other_values(self) -> Iterator[tuple[ObjectKey, list[str]]]:
-        """The Secrets and ConfigMaps of the platform that a controller has made differently on Talos, each with the keys that differ.
-
-        Those of an app are compared in its move, after which Talos has the newer ones.
-        """
-        index = self._assignment.index
-        for key in (key for key in index.of_kind("Secret", "ConfigMap") if key in index.owners and key in self._on_talos):
-            is_of_a_copy = self._fates.of(index.top(key)).way == "copied" and not self._assignment.places[key].apps
-            if is_of_a_copy and not is_state(key, self._assignment) and self._has_same_owner(key) and (names := self._differing_keys(key)):
-                yield key, names
-
-    def _differing_keys(self, key: ObjectKey) -> list[str]:
-        original = self._context.get(key.ref("source")).object or {}
-        if not original or (key.kind == "Secret" and writers.values_of(original, self._context) is writers.Values.RENEWED):
-            return []
-        return differing_keys(original, self._context.get(key.ref("target")).object or {})
-
     def _describes_one_cluster(self, key: ObjectKey) -> bool:
         """K3s brings no custom resource of another product, and nothing that kubectl has created."""
         if has_kind_of_one_cluster(key) or is_state(key, self._assignment) or key.kind == "HelmChartConfig":
@@ -75,9 +56,9 @@ class Counterparts:
         owner = self._assignment.index.owners[key]
         is_lasting = key.kind in _RENEWING or not (is_custom(key) or key.kind in _PASSING)
         has_own_name = "generateName" not in self._assignment.objects[key]["metadata"]
-        return is_lasting and has_own_name and owner.kind not in _PASSING and not is_state(owner, self._assignment) and self._has_same_owner(key)
+        return is_lasting and has_own_name and owner.kind not in _PASSING and not is_state(owner, self._assignment) and self.has_same_owner(key)
 
-    def _has_same_owner(self, key: ObjectKey) -> bool:
+    def has_same_owner(self, key: ObjectKey) -> bool:
         """Whether Talos has what an object is made from. Otherwise that one is missing itself, or was changed there on purpose."""
         top = self._assignment.index.top(key)
         if top not in self._on_talos:

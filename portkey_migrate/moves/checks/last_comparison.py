@@ -6,18 +6,14 @@ from dataclasses import replace
 from portkey_migrate.apps.copies.platform_records import read_records
 from portkey_migrate.apps.copies.platform_repetition import AS_ADMINISTRATOR, how_to_repeat
 from portkey_migrate.apps.objects.health import subject_of_the_platform
-from portkey_migrate.apps.operators.discovery import is_of_an_unknown_operator
-from portkey_migrate.apps.operators.status import replaced_ids
 from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE
-from portkey_migrate.apps.platform.copy.checks import conflicts, names_of
-from portkey_migrate.apps.secrets.remedies import make_equal
+from portkey_migrate.apps.platform.copy.checks import names_of
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.findings import accepts, report
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
-from portkey_migrate.core.model import CLUSTERS, AppInventory
+from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import COPY_PLATFORM, COPY_WHAT_ACTS_OUTSIDE, FINISH_TASK, CopiedObjects
 from portkey_migrate.core.text import listed
@@ -31,6 +27,7 @@ from portkey_migrate.inspection.platform.planned_copy import is_platform_copied,
 from portkey_migrate.inspection.platform.provided import task_for_method, tasks_before
 from portkey_migrate.inspection.platform.shared_deployers import objects_of
 from portkey_migrate.moves.checks.counterparts import Counterparts
+from portkey_migrate.moves.checks.other_values import other_values
 
 #: Without these, a Secret of Talos works until it expires or changes.
 RENEWING_KINDS = ("Certificate", "Issuer.cert-manager.io", CLUSTER_ISSUER, "SecretStore.external-secrets.io", SECRET_STORE)
@@ -79,20 +76,7 @@ def _without_counterpart(fates: Fates, on_talos: ClusterObjects, context: Contex
     for fix, keys in grouped((_how_to_get(key, fates), key) for key in lacking).items():
         what = f"Talos has no counterpart of {listed(names_of(keys), _SHOWN)}"
         yield report(context, "missing", names_of(keys), what, fix, subject=subject, cluster="both")
-    for key, entries in counterparts.with_other_values():
-        [name] = names_of([key])
-        if accepts(context.plan, Finding(subject, "operator-state", name)):
-            continue
-        original, copy = (context.get(key.ref(side)).object or {} for side in CLUSTERS)
-        fixes = [*make_equal(original, copy, context)] if key.kind == "Secret" else "if data depends on the value of K3s, write it into that object"
-        yield report(context, "settings", [name], f"on Talos, a controller has given {name} another {listed(entries)}", fixes, subject=subject)
-    for key in sorted(fates.to_copy | fates.last):
-        if key in on_talos and is_of_an_unknown_operator(key) and (paths := replaced_ids(fates.assignment.objects[key], on_talos[key])):
-            [name] = names_of([key])
-            what = f"{name} has another {listed(paths)} on Talos than on K3s"
-            fix = "if the ID of K3s has to stay, write it into `status` on Talos, with `kubectl edit --subresource=status`"
-            yield report(context, "operator-state", [name], what, fix, subject=subject, cluster="both")
-    yield from conflicts(fates, on_talos, context)
+    yield from other_values(fates, on_talos, counterparts, context)
 
 
 def _awaits_the_platform(context: Context) -> bool:

@@ -226,7 +226,7 @@ def platform_copy_is_current(context: Context) -> CheckResult:
     fates = read_fates(context)
     records = read_records(context)
     if pending := pending_objects(fates, records, context):
-        return block(f"since the platform was copied, K3s has gained {listed(names_of(pending))}", REPEAT, cluster="both")
+        return block(f"since the platform was copied, K3s has gained or changed {listed(names_of(pending))}", REPEAT, cluster="both")
     if unfinished := [*unfinished_copies(fates, records, context)]:
         return block(f"the copy of {listed(names_of(unfinished))} was interrupted", REPEAT, cluster="both")
     return ok("Talos has the same platform as K3s", cluster="both")

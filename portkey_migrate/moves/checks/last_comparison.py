@@ -50,7 +50,7 @@ def missing_on_talos(context: Context) -> Iterator[CheckResult]:
         names = names_of(keys)
         if not has_task:
             fix = _add_task(keys, fates)
-        elif is_deleted:
+        elif is_deleted or not context.clusters_run_together:  # nothing changes in an export, so no repetition is due
             fix = _again(context)
         else:
             fix = how_to_repeat(context)

@@ -7,6 +7,7 @@ import json
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any, NoReturn
+from urllib.parse import unquote
 
 from portkey_migrate.core.errors import SendRefused, Unreachable
 from portkey_migrate.core.hints import Hint
@@ -112,7 +113,7 @@ class ExportedKube(Kube):
 
 def _split(path: str) -> tuple[str, str, str, str]:
     """The path of all objects of a kind in two parts, the namespace, and the name."""
-    parts = path.strip("/").split("/")
+    parts = [unquote(part) for part in path.strip("/").split("/")]
     size = 2 if parts[0] == "api" else 3
     front, rest = "/" + "/".join(parts[:size]), parts[size:]
     namespace = ""

@@ -93,3 +93,10 @@ def test_nothing_can_be_changed(api: Api) -> None:
         kube.send(Change(SECRET, {}, None), Observation(MINE), "1.1#1")
     assert refused.value.hint.command == "migrate rollback all"
     assert api.requests == []
+
+
+def test_object_with_a_colon_in_its_name_is_found(api):
+    named = {"metadata": {"name": "certificates:leaderelection", "namespace": "notes"}}
+    serve_cluster(api)
+    saved = json.loads(export(api.kube())) | {"/api/v1/secrets": [named]}
+    assert opened(api, json.dumps(saved)).read(Ref("source", "Secret", "notes", "certificates:leaderelection")).object

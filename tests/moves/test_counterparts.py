@@ -216,6 +216,19 @@ def test_object_that_talos_had_already_is_compared_whoever_has_made_it():
     assert "with other values than on K3s" in refusal.message
 
 
+def test_older_definitions_of_a_product_that_talos_has_need_no_counterpart():
+    door = workload("Deployment/edge/door", image="traefik:3")
+    assert refusals({"door": door, "older": manifest("CustomResourceDefinition//middlewares.traefik.containo.us")}, [door]) == []
+
+
+def test_resource_with_pods_needs_its_kind_on_talos_and_not_only_its_operator():
+    controller = workload("Deployment/watch/operator", image="prometheus-operator")
+    prometheus = manifest("Prometheus.monitoring.coreos.com/watch/main")
+    objects = {"operator": controller, "prometheus": prometheus, "pods": workload("StatefulSet/watch/main", owner=prometheus)}
+    assert refusals(objects, [controller])
+    assert not refusals(objects, [controller, manifest("Prometheus.monitoring.coreos.com/other/own")])
+
+
 def test_parts_of_a_component_that_talos_has_in_another_form_need_no_counterpart():
     release = of_release("certs", "certs")
     parts = [workload("Deployment/certs/certs", image="jetstack/cert-manager-controller:v1.18.2", **release), service("certs", "certs")]

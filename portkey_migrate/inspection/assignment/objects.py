@@ -106,8 +106,10 @@ _OPERATED = frozenset(
         "VirtualMachine.kubevirt.io",
     }
 )
-#: Kinds that start Pods for a while, for a backup or a certificate. They would be workloads only during that time.
-_OCCASIONAL = frozenset({"Job", "ReplicationSource", "ReplicationDestination", "Certificate", "Ingress", "Service", CLAIM})
+#: Kinds that start Pods for a while, for a backup or a certificate. They are settings, and no workloads.
+_OCCASIONAL = frozenset(
+    {"Job", "RecurringJob.longhorn.io", "ReplicationSource", "ReplicationDestination", "Certificate", "Ingress", "Service", CLAIM}
+)
 #: Their controller can run a proxy for each, and makes that again on Talos.
 _SERVED_BY_PROXIES = frozenset({"Gateway.gateway.networking.k8s.io", "GatewayClass.gateway.networking.k8s.io"})
 #: Owners that deploy or host an object without running it.

@@ -8,6 +8,7 @@ from functools import cached_property
 from portkey_migrate.apps.gitops.absent_deployers import reason_against_deployer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.known_products import products_of_kind
 from portkey_migrate.inspection.assignment.deployers import is_deployer
 from portkey_migrate.inspection.assignment.field_managers import kubectl_creators
 from portkey_migrate.inspection.assignment.objects import CLAIM, ClusterObjects, ObjectIndex, ObjectMeta, is_custom, products_of, short_kind, unmarked
@@ -73,13 +74,17 @@ class Counterparts:
         return any(child.kind == key.kind and child not in self._assignment.objects for child in children)
 
     def _is_part_of_an_api(self, key: ObjectKey) -> bool:
-        """Whether an object is a CRD of a group that Talos has, or guards such CRDs in their release. Custom resources are looked for themselves."""
+        """Whether an object is a CRD of a product or group that Talos has, or guards such CRDs. Custom resources are looked for themselves."""
         beside = self._fates.deployed_by(self._assignment.deployers.release_of(key)) if key.kind.startswith("ValidatingAdmissionPolicy") else [key]
         groups = {other.name.partition(".")[2] for other in beside if other.kind == DEFINITION}
-        return any(other.name.partition(".")[2] in groups for other in self._talos.of_kind(DEFINITION))
+        of_talos = [product for component in self._fates.components if component.way is Way.OWN for product in component.products]
+        is_of_its_product = any(product in of_talos for group in groups for product in products_of_kind(group))
+        return is_of_its_product or any(other.name.partition(".")[2] in groups for other in self._talos.of_kind(DEFINITION))
 
     def _is_part_of_a_component(self, key: ObjectKey) -> bool:
         """Whether an object was installed with a component that Talos has in another form. If that does not run, its workloads are missing."""
+        if key in self._assignment.index.workloads and is_custom(key):
+            return bool(self._on_talos.list(key.kind))
         if key in self._assignment.index.workloads:
             return any(key in component.workloads and self._runs(component) for component in self._fates.components)
         is_set_by_the_plan = any(product.by_chart and product.acts_through(short_kind(key)) for product in products_of(key))

@@ -84,6 +84,14 @@ def test_objects_of_a_workload_in_no_app_are_not_copied():
     assert Fates(assignment, Terms()).to_copy == set()
 
 
+def test_recurring_job_of_longhorn_is_copied_although_it_owns_a_cron_job():
+    manager = workload("DaemonSet/disks/manager", image="longhornio/longhorn-manager:v1.13.1")
+    job = managed_by("longhorn-manager", manifest("RecurringJob.longhorn.io/disks/nightly"))
+    schedule = workload("CronJob/disks/nightly-c", image="longhornio/longhorn-manager:v1.13.1", owner=job)
+    found = ways([manager, job, schedule], tasks=[Task("install-longhorn", "run")])
+    assert found == {"manager": "replaced", "nightly": "copied", "nightly-c": "recreated"}
+
+
 def test_tetragon_is_no_part_of_cilium():
     assert ways([workload("DaemonSet/kube-system/tetragon", image="quay.io/cilium/tetragon:v1.6.0")]) == {"tetragon": "copied"}
 

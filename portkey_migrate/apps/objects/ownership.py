@@ -139,8 +139,8 @@ class ReturnFields(_OfOwnership):
         return "the cluster refuses a patch of the object" if kube.refusal_of_patch(place, {}, needs_webhooks=True) else ""
 
     def _original(self, context: Context) -> Object | None:
-        """After K3s has ended, there is none. While a cluster is only silent, the step fails: no later one would bring its managers."""
-        has_ended = self.like == "source" and "source" not in context.sides
+        """After K3s has ended, only its export has one. While a cluster is only silent, the step fails: no later one would bring its managers."""
+        has_ended = self.like == "source" and not context.has_objects_of_k3s
         return None if self.like in (NOBODY, self.side) or has_ended else self._read(self.like, context).object
 
     def _marks(self, live: Object, original: Object, context: Context) -> Fields:

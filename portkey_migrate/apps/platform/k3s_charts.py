@@ -36,7 +36,7 @@ def charts_of_k3s(context: Context) -> tuple[dict[ObjectKey, Words], bool]:
     recorded = helm.installations(words for inventory in begun_apps(context, "committed") for words in inventory.helm_charts)
     commands = {installation.key: installation.words for installation in recorded}
     try:
-        k3s = read_cluster(context, "source") if "source" in context.sides else None
+        k3s = read_cluster(context, "source") if context.has_objects_of_k3s else None
     except Unreachable:
         k3s = None
     if k3s is None:

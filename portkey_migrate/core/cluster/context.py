@@ -106,6 +106,11 @@ class Context:
         return self.can_ask_talos and "source" in self.sides
 
     @property
+    def has_objects_of_k3s(self) -> bool:
+        """Whether K3s answers, or its export does in an all-at-once migration."""
+        return "source" in self.sides or getattr(self.systems["source"], "is_export", False) is True
+
+    @property
     def sides(self) -> tuple[str, ...]:
         """The clusters that exist and answer. Checks of both clusters read only these."""
         source = () if getattr(self.systems.get("source"), "has_ended", False) else ("source",)

@@ -62,7 +62,7 @@ def missing_on_talos(context: Context) -> Iterator[CheckResult]:
 
 def is_compared(context: Context) -> bool:
     """Whether Talos can be compared with K3s, or with its export after an all-at-once migration."""
-    return context.clusters_run_together or (context.has_target and context.plan.moves_at_once and "source" not in context.sides)
+    return context.clusters_run_together or (context.has_target and context.has_objects_of_k3s and "source" not in context.sides)
 
 
 def _without_counterpart(fates: Fates, on_talos: ClusterObjects, context: Context) -> Iterator[CheckResult]:

@@ -34,7 +34,8 @@ def other_values(fates: Fates, on_talos: ClusterObjects, counterparts: Counterpa
         yield from _generated_again(key, context)
     for key in sorted(key for key in fates.to_copy | fates.last if key in on_talos and is_of_an_unknown_operator(key)):
         if paths := replaced_ids(fates.assignment.objects[key], on_talos[key]):
-            fix = "if the ID of K3s has to stay, write it into `status` on Talos, with `kubectl edit --subresource=status`"
+            edit = KUBECTL.line(context, "target", key.namespace, "edit", f"{key.kind}/{key.name}", "--subresource=status")
+            fix = [Fix("if the ID of K3s has to stay, write it into `status` on Talos", edit)]
             yield _finding("operator-state", key, f"has another {listed(paths)} on Talos than on K3s", fix, context)
     yield from _labels_of_namespaces(fates, on_talos, context)
     yield from conflicts(fates, on_talos, context)

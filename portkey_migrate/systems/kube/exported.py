@@ -67,6 +67,7 @@ class ExportedKube(Kube):
     """Answers reads from an export, and refuses everything else."""
 
     has_ended = True  # read by `Context.sides`
+    is_export = True  # read by `Context.has_objects_of_k3s`
 
     def use(self, text: str) -> ExportedKube:
         self._saved: Mapping[str, Any] = json.loads(text)

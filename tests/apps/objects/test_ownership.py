@@ -75,6 +75,11 @@ def test_fields_get_no_manager_after_k3s_has_ended():
     assert [*observe(STEP, context).object[NEXT_PATCH]["metadata.managedFields"]] == [{}]
 
 
+def test_fields_get_the_managers_that_the_export_of_k3s_has():
+    export = SimpleNamespace(**vars(cluster(secret(managedFields=[OF_HELM]))), has_ended=True, is_export=True)
+    assert observe(STEP, context_of(export, cluster(copy()))).object[NEXT_PATCH]["metadata.managedFields"] == [OF_HELM]
+
+
 def test_attempt_without_an_effect_is_repeated_for_a_copy_without_managers():
     context = context_of(cluster(secret(managedFields=[OF_HELM])), cluster(secret(annotations={MADE_BY: "pm"})))
     assert STEP.observe(STEP.ref(context), context, attempted=True).object[NEXT_PATCH]["metadata.managedFields"] == [OF_HELM]

@@ -1,5 +1,8 @@
 """The real scheduler and local-path create a restored volume on the node that `migrate` asks for. No machine is converted, which saves time."""
 
+import json
+import shutil
+
 import pytest
 
 from tests.e2e.operating import PLAN_NAME
@@ -19,6 +22,12 @@ def rest_server(site, tmp_path):
     site.computer.stop("rest-server")
 
 
+def report_disk_size(cluster, machine):
+    """A kubelet of Talos reports it. Those of the site do not, because they run without `localStorageCapacityIsolation`."""
+    patch = {"status": {"capacity": {"ephemeral-storage": str(shutil.disk_usage(machine.var).total)}}}
+    cluster.kubectl("patch", "node", machine.name, "--subresource=status", "--type=merge", f"--patch={json.dumps(patch)}")
+
+
 def test_volume_is_restored_on_the_second_node_although_the_scheduler_prefers_the_first(machine, case, rest_server):
     talos = case.target
     case.deploy("notes.yaml")
@@ -31,6 +40,8 @@ def test_volume_is_restored_on_the_second_node_although_the_scheduler_prefers_th
     case.edit("migration.yaml", {"all-at-once": {"outage": "8h", "exports": rest_server}, "node-names": names})
     with second_node(talos, machine):
         talos.kubectl("taint", "node", machine.name, "spare=true:PreferNoSchedule")
+        report_disk_size(talos, talos.machine)
+        report_disk_size(talos, machine)
         case.migrate("advance app notes --to prepared -y")
         case.migrate(f"advance task begin-downtime -y --confirm {PLAN_NAME}")
         case.migrate("advance app notes --to protected -y")

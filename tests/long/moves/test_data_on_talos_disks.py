@@ -4,7 +4,7 @@ import pytest
 
 from portkey_migrate.commands.session.session import Prompter
 from portkey_migrate.core.model.results import block
-from portkey_migrate.moves.triggers import back
+from portkey_migrate.moves.checks import restarts
 from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
@@ -58,7 +58,7 @@ def test_disk_without_a_volume_is_destroyed(tmp_path):
 
 def test_data_in_a_pod_refuses_the_rollback_of_its_node(tmp_path, monkeypatch):
     """The containers of the lab have no files, so the finding is given."""
-    monkeypatch.setattr(back, "look_into_pods", lambda context, side: block(f"data on {side}/{context.node.name}"))
+    monkeypatch.setattr(restarts, "look_into_pods", lambda context, side, _pods: block(f"data on {side}/{context.node.name}"))
     with lab_operator(tmp_path, "portkey-start") as operator:
         create_cluster(operator)
         refused = operator.run_command("rollback", "node", "metal2", "-y")

@@ -56,7 +56,7 @@ data:
             server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
         threading.Thread(target=server.serve_forever, daemon=True).start()
     serve(lambda *_: {}, 8080)
-    while not time.sleep(2):
+    while not time.sleep(2):  # the operator polls for ever
         for one in (api("GET", "/apis/lock.example.org/v1/keyrings") or {}).get("items", ()):
             meta = one["metadata"]
             secrets = f"/api/v1/namespaces/{meta['namespace']}/secrets"

@@ -55,7 +55,7 @@ data:
             server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
         threading.Thread(target=server.serve_forever, daemon=True).start()
     serve(lambda *_: {}, 8080)
-    while not time.sleep(2):
+    while not time.sleep(2):  # the operator polls for ever
         for one in (api("GET", "/apis/desk.example.org/v1/workspaces") or {}).get("items", ()):
             derived = one["spec"].get("idFromUid") and one["metadata"]["uid"]
             if not one.get("status", {}).get("id") or derived not in (None, one["status"]["id"]):

@@ -48,10 +48,10 @@ data:
     def certificate(host):
         subprocess.run(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=hook -addext subjectAltName=DNS:{host} -keyout /tmp/key -out /tmp/crt".split(), check=True)
         return {"tls.crt": base64.b64encode(open("/tmp/crt", "rb").read()).decode(), "tls.key": base64.b64encode(open("/tmp/key", "rb").read()).decode()}
-    time.sleep(25)
+    time.sleep(25)  # the webhook is late on purpose, so that it is not ready during the copy
     authority = [{"op": "add", "path": "/webhooks/0/clientConfig/caBundle", "value": certificate("tunnel-hook.tunnel.svc")["tls.crt"]}]
     while not api("PATCH", "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/tunnel-hook", authority, "application/json-patch+json"):
-        time.sleep(1)
+        time.sleep(1)  # until the API server takes the patch
     def inject(path, sent):
         if not sent:
             return {}
@@ -60,7 +60,7 @@ data:
         patch = {"patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(vpn).encode()).decode()} if main["name"] == "web" else {}
         return {"apiVersion": sent["apiVersion"], "kind": sent["kind"], "response": {"uid": sent["request"]["uid"], "allowed": True, **patch}}
     serve(inject, 8443, ("/tmp/crt", "/tmp/key"))
-    time.sleep(1e9)
+    time.sleep(1e9)  # the container must keep running
 ---
 apiVersion: apps/v1
 kind: Deployment

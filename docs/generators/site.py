@@ -1,7 +1,6 @@
 """Prepares the manual for Zensical in build/manual. `make site` runs both.
 
-The pages are written to be read in the repository. A site has no source files, so a link to one becomes its path. docs/index.md gives the menu,
-and docs/moved.md the redirects.
+The pages are written to be read in the repository. A site has no source files, so a link to one becomes its path. docs/index.md gives the menu.
 """
 
 import re
@@ -38,31 +37,12 @@ def menu() -> list[dict[str, list[dict[str, str]]]]:
     return [{section.partition("\n")[0]: [{title: page} for title, page in _LINK.findall(section)]} for section in sections]
 
 
-def redirects() -> dict[str, str]:
-    """The present place of each page that has moved."""
-    places: dict[str, str] = {}
-    for paths, place in re.findall(r"^\| (`.*) \| \[.*\]\((.*)\) \|$", (DOCS / "moved.md").read_text(encoding="utf-8"), re.MULTILINE):
-        places |= dict.fromkeys(re.findall(r"`(.*?)`", paths), place)
-    return places
-
-
-def _write_redirect(path: str, place: str) -> None:
-    """The site serves each page as a folder."""
-    folder = Path(path).with_suffix("")
-    url = "../" * len(folder.parts) + place.replace(".md", "/")
-    file = OUTPUT / "docs" / folder / "index.html"
-    file.parent.mkdir()
-    file.write_text(f'<!doctype html><meta http-equiv="refresh" content="0; url={url}"><a href="{url}">This page has moved.</a>\n', encoding="utf-8")
-
-
 def main() -> None:
     shutil.rmtree(OUTPUT, ignore_errors=True)
     shutil.copytree(DOCS, OUTPUT / "docs", ignore=shutil.ignore_patterns("generators", "site.*", "__pycache__"))
     for page in DOCS.rglob("*.md"):
         front_matter = _NOT_SEARCHED if page.parent.name in ("decisions", "facts") else ""
         (OUTPUT / "docs" / page.relative_to(DOCS)).write_text(front_matter + for_the_site(page), encoding="utf-8")
-    for path, place in redirects().items():
-        _write_redirect(path, place)
     settings = (DOCS / "site.yaml").read_text(encoding="utf-8") + yaml.safe_dump({"nav": [{"Contents": "index.md"}, *menu()]})
     (OUTPUT / "mkdocs.yml").write_text(settings, encoding="utf-8")
 

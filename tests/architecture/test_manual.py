@@ -58,7 +58,7 @@ def test_each_module_and_folder_that_is_named_in_backticks_exists():
 def test_menu_has_each_page_of_the_manual_once():
     listed = [page for group in site.menu() for entries in group.values() for entry in entries for page in entry.values()]
     pages = (page for page in site.DOCS.glob("*/*.md") if page.parent.name not in ("decisions", "facts") or page.name == "README.md")
-    assert sorted(listed) == sorted(["moved.md", *(str(page.relative_to(site.DOCS)) for page in pages)])
+    assert sorted(listed) == sorted(str(page.relative_to(site.DOCS)) for page in pages)
 
 
 def cited_pages(files):
@@ -72,12 +72,6 @@ def cited_pages(files):
 def test_each_page_and_heading_that_the_package_cites_exists():
     cited = cited_pages([*REPOSITORY.glob("portkey_migrate/**/*.py"), *REPOSITORY.glob("phases/*.yaml")])
     assert [link for link in cited if not leads_somewhere(site.DOCS / "index.md", link)] == []
-
-
-def test_each_page_that_a_release_cites_exists_or_is_redirected():
-    cited = (REPOSITORY / "tests/releases/cited_pages.txt").read_text().split()
-    assert [page for page in cited if not (site.DOCS / page).exists() and page not in site.redirects()] == []
-    assert [page for page in site.redirects() if (site.DOCS / page).exists()] == []
 
 
 def test_page_of_errors_has_each_code_with_its_exit_status():

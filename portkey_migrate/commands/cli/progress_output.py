@@ -16,7 +16,6 @@ from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.core.events import Event
-from portkey_migrate.core.model import aliases
 lazy from portkey_migrate.commands.report.progress.short_progress import ShortProgress  # it needs the steps, which `status` must not load
 
 
@@ -47,7 +46,7 @@ class ProgressPrinter:
             elif not self._is_json:
                 self._show_long(event)
             elif event["event"] != "row":  # it holds an object of the program
-                printing.event(aliases.with_earlier_keys(dict(event)))
+                printing.event(event)
 
     def _show_long(self, event: Event) -> None:
         if event["event"] == "wait" and printing.updates_lines():

@@ -29,7 +29,6 @@ class Faults(NamedTuple):
             "faults": [],
             "warnings": list(self.warnings),
             "tasks_without_commands": list(self.tasks_without_commands),
-            "not_built": [],  # an earlier release printed it
             "products": self.products,
             "untried_versions": list(self.untried_versions),
             "notes": list(self.notes),

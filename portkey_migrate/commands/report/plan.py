@@ -93,7 +93,6 @@ class PlanOverview(NamedTuple):
                             "state": item.state,
                             "to": item.to,
                             "there": item.reached,
-                            "built": True,  # an earlier release printed it
                             "side_by_side": item.parallel,
                         }
                         for item in self.items

@@ -1,11 +1,9 @@
-"""Names that an earlier release offered, each with the name that it has today. Plans, scripts and journals may use them, so none is ever removed.
+"""Names that an earlier release offered, each with the name that it has today. Plans and journals may use them, so none is ever removed.
 
 This module imports nothing of the package, so that every other one can use it.
 """
 
-from typing import Any, Final
-
-# ---- the plan, and the journal ----
+from typing import Final
 
 #: Keys of an item in `do`.
 ITEM_KEYS: Final = {"seen": "done"}
@@ -71,57 +69,3 @@ TASKS_WITHOUT_COMMANDS: Final = frozenset(
 
 #: Checks that a plan could name, but that no release has run. A task that waits for one of them runs the built-in task of the same name.
 CHECKS_THAT_ARE_TASKS: Final = frozenset({"storage-carries-a-write"})
-
-# ---- the lab ----
-
-#: Of `migrate rehearse`: today's option → its earlier spellings.
-OPTIONS: Final = {"--scenario": ("--with",)}
-
-SCENARIOS: Final = {
-    "hold-not-tolerated": "pause-not-tolerated",
-    "hold-reverted": "pause-reverted",
-    "target-not-held": "target-not-paused",
-    "way-back-blocked": "rollback-blocked",
-}
-
-FAULTS: Final = {"late-twin": "delayed-duplicate"}
-
-#: Keys of a world's file, at its top and in each app.
-WORLD_KEYS: Final = {"people": "operator"}
-WORLD_APP_KEYS: Final = {"people": "users"}
-
-
-def scenario_or_fault(text: str) -> str:
-    """Today's spelling of a scenario, or of a fault as `KIND@N`."""
-    kind, at, position = text.partition("@")
-    return FAULTS.get(kind, kind) + at + position if at else SCENARIOS.get(text, text)
-
-
-def world(content: dict[str, Any]) -> dict[str, Any]:
-    """The content of a world's file with today's keys."""
-    current = _renamed(content, WORLD_KEYS)
-    revisions = current.get("git")
-    for apps in (current.get("apps"), *(revisions.values() if isinstance(revisions, dict) else ())):
-        if isinstance(apps, dict):
-            apps.update({name: _renamed(app, WORLD_APP_KEYS) for name, app in apps.items() if isinstance(app, dict)})
-    return current
-
-
-def _renamed(values: dict[str, Any], keys: dict[str, str]) -> dict[str, Any]:
-    return {keys.get(key, key): value for key, value in values.items()}
-
-
-# ---- output ----
-
-
-def with_earlier_keys(document: dict[str, Any]) -> dict[str, Any]:
-    """A document of `-o json` or `-o yaml`, or an event of `--events jsonl`, with its earlier keys beside today's."""
-    if document.get("kind") == "MigrationPlan":
-        steps = [{**step, "pivot": step["switchover"]} for step in document["steps"]]
-        proved = {"proved": "same RBD image"} if document["method"] == "handover" else {}
-        return {**document, "steps": steps, "words": {**document["words"], **proved}}
-    if document.get("kind") == "Rehearsal" and "scenario" in document.get("request", ()):
-        return {**document, "request": {**document["request"], "with": document["request"]["scenario"]}}
-    if document.get("event") == "begin":
-        return {**document, "pivot": (document["direction"], document["reaches"]) == ("forward", "routed")}
-    return document

@@ -16,7 +16,6 @@ from typing import Any
 
 import yaml
 
-from portkey_migrate.core.model import aliases
 from portkey_migrate.lab.latency import Range
 from portkey_migrate.lab.objects.store import merge_patch
 from portkey_migrate.lab.world import Simulation
@@ -36,12 +35,11 @@ def facts(name_or_file: str) -> dict[str, Any]:
     """A world's file, merged over the one that `like` names. Do not change the result. Raises `KeyError` for an unknown world."""
     path = Path(name_or_file)
     if name_or_file in names():
-        document = yaml.load((_FOLDER / f"{name_or_file}.yaml").read_text(), _FAST_LOADER)  # noqa: S506 (a safe loader)
+        content: dict[str, Any] = yaml.load((_FOLDER / f"{name_or_file}.yaml").read_text(), _FAST_LOADER)  # noqa: S506 (a safe loader)
     elif path.suffix in (".yaml", ".yml") and path.is_file():
-        document = yaml.safe_load(path.read_text())  # its errors quote the line
+        content = yaml.safe_load(path.read_text())  # its errors quote the line
     else:
         raise KeyError(f"no world is named {name_or_file}; choose one of {', '.join(names())}, or a file")
-    content = aliases.world(document)
     base_name, apps_name = content.pop("like", None), content.pop("apps-of", None)
     base = facts(base_name) if base_name else {}
     if apps_name:

@@ -18,7 +18,7 @@ FILES = (
     "hatch_build.py",
     "README.md",
     "LICENSE",
-    *(f"docs/{name}" for name in ("index.md", "moved.md", "status.png")),
+    *(f"docs/{name}" for name in ("index.md", "status.png")),
     *(f"portkey_migrate/{name}" for name in ("__init__.py", "core/commit.py", "commit.txt")),
 )
 

@@ -9,7 +9,6 @@ from portkey_migrate.commands.cli import completion, options, paths, printing, r
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.rehearsal import Rehearsal, lab_start
 from portkey_migrate.core.errors import Usage
-from portkey_migrate.core.model import aliases
 from portkey_migrate.core.text import shell_line
 lazy from portkey_migrate.commands.rehearsal import lab_session
 
@@ -68,7 +67,7 @@ def break_(fault: str, subject: tuple[str, ...]) -> None:
     A scenario affects one app: the one you name, or else the first one.
     """
     wanted = subjects.parse(subject)
-    printing.result(Lines((lab_session.break_(aliases.scenario_or_fault(fault), wanted.partition("/")[2] if wanted else ""),)))
+    printing.result(Lines((lab_session.break_(fault, wanted.partition("/")[2] if wanted else ""),)))
 
 
 @command.command("verdict")

@@ -6,7 +6,6 @@ import click
 
 from portkey_migrate.commands.cli import completion, options, printing, run_command, subjects
 from portkey_migrate.commands.report.rehearsal import Rehearsal
-from portkey_migrate.core.model import aliases
 lazy from portkey_migrate.commands.rehearsal.rehearse import rehearse
 
 
@@ -25,7 +24,7 @@ lazy from portkey_migrate.commands.rehearsal.rehearse import rehearse
 @click.option("--kill", metavar="all|POINT", help="Kill `migrate` at every crash point, or at one.")
 @click.option(
     "--scenario",
-    *aliases.OPTIONS["--scenario"],
+    "--with",
     metavar="NAME",
     shell_complete=completion.scenarios,
     help="Start with a scenario: a problem that a check has to find.",
@@ -33,14 +32,12 @@ lazy from portkey_migrate.commands.rehearsal.rehearse import rehearse
 @click.option("--fault", metavar="KIND@N|KIND@all", help="A fault at the Nth mutating call, or at each one in turn.")
 @options.output("table", "json", "yaml")
 @options.folders
-def command(subject: tuple[str, ...], shared: run_command.SharedOptions, **values: Any) -> int:
+def command(subject: tuple[str, ...], shared: run_command.SharedOptions, **request: Any) -> int:
     """Runs the plan in the lab, with faults and crashes, and reports what users saw.
 
     It uses no real cluster and does not open state/journal.db. Exit 0 clean or skipped, 3 blocked, 11 not clean.
     """
     wanted = run_command.known_subject(shared, subjects.parse(subject, everything=True))
-    chosen = {name: values[name] for name in ("seed", "world", "to", "rollback_at", "kill")}
-    chosen |= {name: values[name] and aliases.scenario_or_fault(values[name]) for name in ("scenario", "fault")}
-    page = Rehearsal(rehearse(wanted, **chosen, home=shared.plan_folder, home_state=shared.state_folder))
+    page = Rehearsal(rehearse(wanted, **request, home=shared.plan_folder, home_state=shared.state_folder))
     printing.result(page, shared.output)
     return page.exit

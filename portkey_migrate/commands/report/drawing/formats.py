@@ -5,14 +5,14 @@ lazy import json
 
 from portkey_migrate.commands.report.drawing.pages import Page, escaped, shown
 from portkey_migrate.commands.report.drawing.terminal import Terminal
-from portkey_migrate.core.model import API_VERSION, aliases
+from portkey_migrate.core.model import API_VERSION
 lazy from portkey_migrate.commands.report.drawing import layout, markdown
 lazy from portkey_migrate.core import yaml_writer
 
 
 def _document(page: Page) -> Any:
     """A document that has a kind begins with its version. A manifest for Kubernetes brings its own."""
-    document = aliases.with_earlier_keys(page.document())
+    document = page.document()
     return {"apiVersion": API_VERSION, **document} if "kind" in document else document
 
 

@@ -1,4 +1,4 @@
-"""What was written against release 90853d10 keeps working: its plans, settings, options and names. `tests/long/moves` compares its output."""
+"""Plans that were written for release 90853d10 load, with each key and name that it accepted."""
 
 import json
 import shutil
@@ -12,17 +12,12 @@ from portkey_migrate.commands.cli.main import main
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core import errors
 from portkey_migrate.core.model import aliases
-from portkey_migrate.core.plan import rules
-from portkey_migrate.lab import faults
-from portkey_migrate.lab.scenarios import catalog as scenarios
-from portkey_migrate.lab.worlds import catalog as worlds
+from portkey_migrate.core.plan import jsonschema, rules
 from portkey_migrate.moves import methods, registry
 from portkey_migrate.moves.subjects.subjects import Subjects
-from portkey_migrate.systems.settings import load_settings
-from tests.releases import interface
 
 RELEASE = Path(__file__).parent / "90853d10"
-OFFERED = json.loads((RELEASE / "interface.json").read_text())
+OFFERED = json.loads((RELEASE.parent / "plan_names.json").read_text())
 
 
 def plan_with(folder, *, do, apps=None, **phase):
@@ -33,17 +28,28 @@ def plan_with(folder, *, do, apps=None, **phase):
     return load_plan(folder)
 
 
-def test_commands_and_options_exist():
-    assert set(OFFERED["commands"]) - set(interface.command_lines()) == set()
+def plan_keys():
+    """Each key of the plan's files, and each value that a key lists."""
+    schema = jsonschema.schema()
+    return {key for file in jsonschema.FILES for key in _schema_keys(schema["$defs"][file], schema["$defs"], file)}
+
+
+def _schema_keys(part, definitions, path):
+    if "$ref" in part:
+        yield from _schema_keys(definitions[part["$ref"].rpartition("/")[2]], definitions, path)
+    for alternative in part.get("anyOf", ()):
+        yield from _schema_keys(alternative, definitions, path)
+    for key, value in part.get("properties", {}).items():
+        yield f"{path}.{key}"
+        yield from _schema_keys(value, definitions, f"{path}.{key}")
+    for element in (part.get("items"), part.get("additionalProperties"), *part.get("patternProperties", {}).values()):
+        if isinstance(element, dict):
+            yield from _schema_keys(element, definitions, f"{path}[]")
+    yield from (f"{path}: {value}" for value in part.get("enum", [part["const"]] if "const" in part else []))
 
 
 def test_plan_keys_exist():
-    assert set(OFFERED["plan keys"]) - interface.plan_keys() == set()
-
-
-def test_errors_keep_their_codes_and_exit_statuses():
-    today = {f"{error.code} {error.exit}" for error in vars(errors).values() if isinstance(error, type) and hasattr(error, "code")}
-    assert set(OFFERED["errors"]) - today == {"PKM-1101 11"}  # nothing raised it, and no other error may take its code
+    assert set(OFFERED["plan keys"]) - plan_keys() == set()
 
 
 def test_shipped_plan_has_no_faults(capsys):
@@ -109,28 +115,3 @@ def test_fault_names_the_key_as_it_is_written(tmp_path, item, fault):
         plan_with(tmp_path, do=[item])
     (reported,) = raised.value.faults
     assert fault in reported
-
-
-def test_each_settings_key_is_read(tmp_path):
-    values = {
-        "source": {"kubeconfig": "k3s.yaml", "context": "k3s"},
-        "target": {"kubeconfig": "talos.yaml", "context": "talos"},
-        "proxmox": {"url": "https://pve.invalid:8006", "token": "cmd:pass", "fingerprint": "AB:CD"},
-        "ceph": {"rbd": ["ssh", "shire", "rbd"], "ceph": ["ssh", "shire", "ceph"]},
-    }
-    assert {f"{section}.{key}" for section in values for key in values[section]} == set(OFFERED["settings"])
-    (tmp_path / "settings.yaml").write_text(yaml.safe_dump(values))
-    settings = load_settings("portkey", SimpleNamespace(source_context="", target_context="", kubeconfig=""), tmp_path / "settings.yaml")
-    assert settings.proxmox(lambda *_: SimpleNamespace(code=0, stdout="token")).fingerprint == "AB:CD"
-    assert [list(settings.words("ceph", program)) for program in values["ceph"]] == list(values["ceph"].values())
-
-
-def test_scenarios_faults_and_worlds_exist():
-    assert {aliases.scenario_or_fault(name) for name in OFFERED["scenarios"]} <= set(scenarios.names())
-    assert len({faults.parse_fault(aliases.scenario_or_fault(f"{name}@all")).kind for name in OFFERED["faults"]}) == len(OFFERED["faults"])
-    assert set(OFFERED["worlds"]) <= set(worlds.names())
-
-
-def test_file_of_a_world_keeps_its_users_and_its_operator():
-    facts = worlds.facts(str(RELEASE / "world.yaml"))
-    assert (facts["apps"]["alpha"]["users"], facts["operator"]) == ({"period": 2.0, "path": "/"}, {"approves": True, "types": True})

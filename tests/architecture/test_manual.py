@@ -1,4 +1,4 @@
-"""The links and paths of the manual lead somewhere, and its list of errors is complete."""
+"""The links and paths of the manual lead somewhere, its list of errors is complete, and it tells no history."""
 
 import re
 from pathlib import Path
@@ -78,6 +78,30 @@ def test_page_of_errors_has_each_code_with_its_exit_status():
     classes = [value for value in vars(errors).values() if isinstance(value, type) and issubclass(value, errors.MigrateError)]
     listed = re.findall(r"^\| (\d+) \| `(PKM-\d+)` \|", (REPOSITORY / "docs/trouble/troubleshooting.md").read_text(encoding="utf-8"), re.MULTILINE)
     assert {(int(status), code) for status, code in listed} == {(error.exit, error.code) for error in classes}
+
+
+def history_in(text):
+    """The mentions of releases of `migrate`: by a word, by a version in the changelog, or by a commit whose journals are recorded."""
+    versions = re.findall(r"^## (\d\S+)", (REPOSITORY / "CHANGELOG.md").read_text(), re.MULTILINE)
+    commits = {plan.relative_to(REPOSITORY).parts[2] for plan in REPOSITORY.glob("tests/releases/*/*/phases")}
+    names = "|".join(map(re.escape, [*versions, *commits]))
+    words = r"(?:earlier|older|previous|former)\s+(?:release|plan)s?|releases\s+up\s+to"
+    return re.findall(rf"(?<![\w.])(?:{words}|{names})\b", text, re.IGNORECASE)
+
+
+@pytest.mark.parametrize("text", ["Earlier\nreleases kept it.", "Since 0.4.0, it is kept.", "Builds before fefa409d keep it."])
+def test_history_is_recognized(text):
+    assert history_in(text)
+
+
+def test_manual_tells_no_history():
+    """What changed between releases belongs in the changelog. A page for developers may say what `earlier_releases/` is for."""
+    found = {}
+    for page in [REPOSITORY / "README.md", REPOSITORY / "SECURITY.md", *site.DOCS.rglob("*.md")]:
+        paragraphs = [paragraph for paragraph in page.read_text().split("\n\n") if "`earlier_releases/`" not in paragraph]
+        if mentions := history_in("\n".join(paragraphs)):
+            found[str(page.relative_to(REPOSITORY))] = mentions
+    assert found == {}
 
 
 def test_manual_stays_short():

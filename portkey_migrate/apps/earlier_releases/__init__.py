@@ -1,1 +1,1 @@
-"""What only the apps that an earlier release has prepared or moved need (docs/reference/upgrading.md)."""
+"""What only the apps that an earlier release has prepared or moved need (CHANGELOG.md)."""

@@ -1,4 +1,4 @@
-"""`migrate doctor --repair`: gives the deployers the fields that releases up to 0.4.0 have kept (docs/reference/upgrading.md).
+"""`migrate doctor --repair`: gives the deployers the fields that releases up to 0.4.0 have kept (CHANGELOG.md).
 
 It records nothing, because it also runs after `migrate finish`. Each object gets one patch, which changes no value and can be repeated. It also
 creates the fence of a copied `hostPath`, which releases up to 0.5.0 lack.

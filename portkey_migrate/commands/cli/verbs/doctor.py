@@ -14,7 +14,7 @@ lazy from portkey_migrate.commands.session.repair import Repairs
 
 
 @click.command("doctor", cls=run_command.Verb, busy="Trying each connection")
-@click.option("--repair", is_flag=True, help="Repair the objects that releases up to 0.4.0 moved, so that removing a setting takes effect.")
+@click.option("--repair", is_flag=True, help="Repair the field managers of moved objects, so that removing a setting takes effect.")
 @click.option("-y", "--yes", is_flag=True, help="With --repair: do not ask. It never deletes a setting.")
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")

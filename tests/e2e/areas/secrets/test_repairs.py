@@ -1,4 +1,4 @@
-"""The repairs of docs/reference/upgrading.md, read from that page, on a Talos that is as release 0.3.0 has left it."""
+"""The repairs of CHANGELOG.md, read from that page, on a Talos that is as release 0.3.0 has left it."""
 
 import json
 import re
@@ -9,7 +9,7 @@ from tests.e2e.site.network import run
 from tests.e2e.site.secret_controllers import sealed, sealing_keys, secret_of, value_of, write_chart
 from tests.e2e.site.waiting import wait_for
 
-PAGE = programs.REPOSITORY / "docs/reference/upgrading.md"
+PAGE = programs.REPOSITORY / "CHANGELOG.md"
 GENERATED = """\
 apiVersion: generators.external-secrets.io/v1alpha1
 kind: Password

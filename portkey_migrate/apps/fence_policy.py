@@ -16,6 +16,7 @@ from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, TEMPLATES, WOR
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Fields, Member, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
+from portkey_migrate.core.model.versions import minor
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.systems.kube import kube_of
 
@@ -174,8 +175,8 @@ def with_fences(app: str, inventory: AppInventory, context: Context) -> AppInven
 
 def kind_of_fence(context: Context, side: str, *, installed: bool) -> str:
     """A cluster that `migrate` has yet to create will be new enough. An installed app is in a namespace of the platform, where no quota may be."""
-    version = re.match(r"v(\d+)\.(\d+)", kube_of(context, side).version().get("gitVersion", "")) if side in context.systems else None
-    if version is None or (int(version[1]), int(version[2])) >= _WITH_POLICIES:
+    version = minor(kube_of(context, side).version().get("gitVersion", "")) if side in context.systems else ()
+    if not version or version >= _WITH_POLICIES:
         return BY_POLICY
     return NO_FENCE if installed else BY_QUOTA
 

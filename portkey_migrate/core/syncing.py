@@ -6,6 +6,9 @@ import os
 import sys
 from pathlib import Path
 
+#: The mode of a file without secrets, before the umask.
+READABLE = 0o666
+
 
 def sync_file(descriptor: int) -> None:
     """Returns when the drive has stored the file. On macOS, `fsync` leaves it in the drive's cache (facts/libraries#syncs-on-macos)."""
@@ -16,6 +19,18 @@ def sync_file(descriptor: int) -> None:
         except OSError as error:
             if error.errno not in (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL):  # a share for dumps or snapshots may offer only `fsync`
                 raise
+
+
+def replace_file(path: Path, data: bytes, mode: int = 0o600) -> None:
+    """Replaces a file atomically: readers find the old or the new content, also after a crash. It follows no link."""
+    new = path.with_name(f"{path.name}.unfinished")
+    new.unlink(missing_ok=True)  # a killed writer has left it, or it is a link in a cloned repository
+    with os.fdopen(os.open(new, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_CLOEXEC, mode), "wb") as file:
+        file.write(data)
+        file.flush()
+        sync_file(file.fileno())
+    new.replace(path)
+    sync_folder(path.parent)
 
 
 def sync_folder(folder: Path) -> None:

@@ -16,6 +16,7 @@ import pyrage
 
 from portkey_migrate.core.errors import CopyRefused, Usage
 from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.journal import age_passphrase, archive, state_files
 
@@ -61,7 +62,7 @@ class CopyKey:
 
     def save(self, credentials: Path) -> None:
         state_files.make_folder(credentials)
-        state_files.replace(credentials / KEY_FILE, json.dumps(asdict(self)).encode())
+        replace_file(credentials / KEY_FILE, json.dumps(asdict(self)).encode())
 
     def encrypt(self, content: bytes, *, as_text: bool = False) -> bytes:
         return bytes(pyrage.encrypt(content, [pyrage.x25519.Recipient.from_str(self.recipient)], armored=as_text))

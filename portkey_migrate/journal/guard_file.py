@@ -10,6 +10,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal import state_files
 lazy from portkey_migrate.journal.rows import Transition
 
@@ -60,4 +61,4 @@ def load(state: Path) -> GuardRecord:
 
 def save(state: Path, record: GuardRecord) -> None:
     values = {"told": sorted(record.told), "rollbackEnded": record.rollback_ended, "wrong": record.wrong, "changes": record.changes}
-    state_files.replace(state / "guard.json", json.dumps(values, indent=1).encode())
+    replace_file(state / "guard.json", json.dumps(values, indent=1).encode())

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from portkey_migrate.core.errors import JournalUnusable
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.journal import state_files
 
@@ -21,7 +22,7 @@ def digest(key: bytes) -> str:
 
 def make(state: Path, key: bytes) -> str:
     """Writes the key to disk and returns its digest for the journal."""
-    state_files.replace(state / HMAC_KEY_FILE, key.hex().encode())
+    replace_file(state / HMAC_KEY_FILE, key.hex().encode())
     return digest(key)
 
 

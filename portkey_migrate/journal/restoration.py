@@ -8,7 +8,7 @@ from typing import Final
 
 from portkey_migrate.core.errors import Holder, JournalUnusable, NewerSchema, UnsafeFile
 from portkey_migrate.core.ports import Clock, Ids
-from portkey_migrate.core.syncing import sync_folder
+from portkey_migrate.core.syncing import replace_file, sync_folder
 from portkey_migrate.journal import file, hmac_keys, lock, state_files, trust
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.journal.read import load
@@ -30,13 +30,13 @@ def install(state: Path, files: Mapping[str, bytes], newest_id: int, clock: Cloc
         new = path.with_name(f"{path.name}.restored")
         for suffix in ("-wal", "-shm"):  # left by a killed restore
             new.with_name(new.name + suffix).unlink(missing_ok=True)
-        state_files.replace(new, files[file.NAME])
+        replace_file(new, files[file.NAME])
         _prepare(new, newest_id, ids)
         replaced = _set_aside(path)
         for name, content in files.items():
             if name != file.NAME:
                 state_files.make_folder((state / name).parent)
-                state_files.replace(state / name, content)
+                replace_file(state / name, content)
         new.rename(path)
         sync_folder(state)
     return replaced

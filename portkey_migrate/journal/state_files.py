@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from portkey_migrate.core.errors import UnsafeFile
-from portkey_migrate.core.syncing import sync_file, sync_folder
+from portkey_migrate.core.syncing import replace_file, sync_folder
 
 #: How the names of the files in state/ begin.
 _OWN_FILES = (
@@ -88,18 +88,6 @@ def read(path: Path) -> bytes:
         return file.read()
 
 
-def replace(path: Path, data: bytes) -> None:
-    """Replaces the file atomically: readers find the old or the new content, also after a crash."""
-    new = path.with_name(path.name + ".new")
-    new.unlink(missing_ok=True)  # left by a killed writer
-    with os.fdopen(os.open(new, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_CLOEXEC, 0o600), "wb") as file:
-        file.write(data)
-        file.flush()
-        sync_file(file.fileno())
-    new.replace(path)
-    sync_folder(path.parent)
-
-
 def make_folder(folder: Path) -> None:
     """Creates a folder that only its owner can access, and syncs its name. Makes an existing one private if it has no other files."""
     if folder.is_symlink():
@@ -117,7 +105,7 @@ def ignore_in_git(state: Path) -> None:
     """Writes a `.gitignore`, so that `git add` beside the plan takes no journal and no key. One of the operator is kept."""
     if not os.path.lexists(state / ".gitignore"):
         is_shared = any(not file.name.startswith(_OWN_FILES) for file in state.iterdir())  # `--state .` must not hide the plan
-        replace(state / ".gitignore", _IGNORED_IN_A_SHARED_FOLDER if is_shared else b"*\n")
+        replace_file(state / ".gitignore", _IGNORED_IN_A_SHARED_FOLDER if is_shared else b"*\n")
 
 
 def _refuse(path: Path, status: os.stat_result) -> None:
@@ -147,7 +135,7 @@ def load_leased_clusters(state: Path) -> frozenset[str]:
 
 def save_leased_clusters(state: Path, uids: AbstractSet[str]) -> None:
     if uids != load_leased_clusters(state):
-        replace(state / LEASES_FILE, "".join(f"{uid}\n" for uid in sorted(uids)).encode())
+        replace_file(state / LEASES_FILE, "".join(f"{uid}\n" for uid in sorted(uids)).encode())
 
 
 # ---- state/undo/, with one rollback runbook for each subject ----

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from portkey_migrate.core.errors import NotAJournal, UntrustedJournal
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal import state_files
 
 SEAL: Final = "seal"  # the row in `meta` that holds the number of commits and the HMAC
@@ -49,7 +50,7 @@ def store_key(lineage: str, key: bytes, commits: int) -> None:
     """Stores the key and the number of commits, synced to disk."""
     path = _path(lineage)
     state_files.make_folder(path.parent)
-    state_files.replace(path, f"{key.hex()} {commits}\n".encode())
+    replace_file(path, f"{key.hex()} {commits}\n".encode())
 
 
 def confirmed_commands(lineage: str) -> frozenset[str]:
@@ -66,7 +67,7 @@ def confirm_commands(lineage: str, digests: Iterable[str]) -> None:
     """Adds confirmed commands."""
     path = _path(lineage, "commands")
     state_files.make_folder(path.parent)
-    state_files.replace(path, "".join(f"{digest}\n" for digest in sorted(confirmed_commands(lineage).union(digests))).encode())
+    replace_file(path, "".join(f"{digest}\n" for digest in sorted(confirmed_commands(lineage).union(digests))).encode())
 
 
 def commits_of(seal: str) -> int:

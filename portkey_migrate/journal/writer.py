@@ -23,6 +23,7 @@ from portkey_migrate.core.model import Change, Direction, Plan, Ref
 from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.ports import Clock, Ids
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal import file, hmac_keys, lock, open_warnings, state_files, statements, trust
 from portkey_migrate.journal.commit import Commits, Question, require_one_row
 from portkey_migrate.journal.earlier_releases.upgrade import upgrade
@@ -450,7 +451,7 @@ class Journal(Queries):
             return
         with file.writing(path := state_files.page_of(self.state, subject_id)):
             state_files.make_folder(path.parent)
-            state_files.replace(path, (self._commits.seal.signed(page) if self._commits.seal else page).encode())
+            replace_file(path, (self._commits.seal.signed(page) if self._commits.seal else page).encode())
         self._pages[subject_id] = page
 
     def remove_runbook(self, subject_id: str) -> None:

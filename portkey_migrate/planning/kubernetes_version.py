@@ -2,8 +2,8 @@
 
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.known_products import VERSIONS
-from portkey_migrate.core.model.talos_settings import KUBERNETES_OF_TALOS, minor
-from portkey_migrate.core.model.versions import OLDEST_KUBERNETES_OF_CILIUM, PROPOSED_TALOS, numbers
+from portkey_migrate.core.model.talos_settings import KUBERNETES_OF_TALOS
+from portkey_migrate.core.model.versions import OLDEST_KUBERNETES_OF_CILIUM, PROPOSED_TALOS, minor, numbers
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.contents import Contents
 

@@ -42,7 +42,7 @@ _OTHER_KEYS = ("proxmox", "ceph", "hosts", "talos", "exports", "repo", "notify",
 _CLUSTER_KEYS = frozenset({"kubeconfig", "context"})
 _PROXMOX_KEYS = frozenset({"url", "token", "fingerprint"})
 _SSH = ("ssh", "root@{address}")
-_load = partial(yaml.load, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))  # ten times as fast as `yaml.safe_load`
+_load = partial(yaml.load, Loader=yaml.CSafeLoader)  # ten times as fast as `yaml.safe_load`
 _SHORTEST_SECRET = 6  # characters; hiding a shorter text would hide parts of other words
 _SECRET_TIMEOUT = 30.0  # seconds; the command may wait until the operator touches a security key
 

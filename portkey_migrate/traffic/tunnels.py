@@ -9,13 +9,14 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import App, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.known_products import ROWS
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.workloads.single_programs import is_tunnel
 
-_CONTROLLERS = ("traefik", "ingress-nginx", "nginx-ingress", "haproxy-ingress", "envoy", "contour")
+_CONTROLLERS = frozenset(product.name for product in ROWS if product.serves_routes)
 _CASE = "test_own_cluster.py::test_no_user_behind_a_tunnel_gets_404"
 _SOURCES = "facts/kubernetes#connections-between-clusters"
 

@@ -16,7 +16,8 @@ import pytest
 from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import CopyRefused, NewerSchema, NoReply, SendRefused, Usage
-from portkey_migrate.journal import archive, encryption, restoration, state_files
+from portkey_migrate.core.syncing import replace_file
+from portkey_migrate.journal import archive, encryption, restoration
 from portkey_migrate.journal.archive import Archive, Manifest
 from portkey_migrate.journal.encryption import CopyKey
 from portkey_migrate.journal.writer import Journal
@@ -256,7 +257,7 @@ def test_copy_that_is_too_large_names_its_largest_file(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(("passphrase", "warnings"), [(PASSPHRASE, 0), ("a different passphrase", 1)])
 def test_command_that_has_stored_a_copy_warns_of_a_changed_passphrase(tmp_path, passphrase, warnings):
-    state_files.replace(tmp_path / "passphrase", passphrase.encode())
+    replace_file(tmp_path / "passphrase", passphrase.encode())
     settings, events = Settings(str(tmp_path / "settings.yaml"), values={"passphrase": f"file:{tmp_path / 'passphrase'}"}), []
     with copies_in(Secrets(), settings, events) as copies:
         assert (copies.store(), events) == (True, [])

@@ -10,7 +10,8 @@ from unittest.mock import Mock
 import pytest
 
 from portkey_migrate.core import syncing
-from portkey_migrate.journal import file, state_files
+from portkey_migrate.core.syncing import replace_file
+from portkey_migrate.journal import file
 
 F_FULLFSYNC = 51
 
@@ -32,7 +33,7 @@ def test_journal_asks_sqlite_for_full_syncs(open_journal, state):
 def test_file_and_its_name_reach_the_drive(fcntl, tmp_path):
     calls = []
     fcntl.side_effect = lambda descriptor, command: calls.append((stat.S_IFMT(os.fstat(descriptor).st_mode), command))
-    state_files.replace(tmp_path / "leases", b"uid")
+    replace_file(tmp_path / "leases", b"uid")
     assert calls == [(stat.S_IFREG, F_FULLFSYNC), (stat.S_IFDIR, F_FULLFSYNC)]
 
 

@@ -16,7 +16,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.names import MARK
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import API_VERSION
-from portkey_migrate.journal import state_files
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal.encryption import CopyKey, repository_password
 from portkey_migrate.journal.queries import ReadOnlyJournal
 
@@ -55,7 +55,7 @@ def give_key(lab: processes.Lab, plan: str) -> None:
 
 
 def passphrase_option(folder: Path) -> tuple[str, str]:
-    state_files.replace(folder / "passphrase", PASSPHRASE.encode())
+    replace_file(folder / "passphrase", PASSPHRASE.encode())
     return "--passphrase-from", f"file:{folder / 'passphrase'}"
 
 

@@ -24,7 +24,6 @@ Run = Callable[[Sequence[str], float], CommandResult]
 _TIMEOUT = 60.0  # seconds
 _LARGEST_FILE = 300_000  # characters; larger ones are definitions and dashboards
 _UNREADABLE = (yaml.YAMLError, ValueError, RecursionError)
-_LOADER = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 #: The keys whose text is YAML again.
 _NESTED = ("values", "patch")
 _OF_FLUX = re.compile(r"\$\{(\w+)[^}]*\}")
@@ -151,7 +150,7 @@ def _parsed(text: str) -> list[Any]:
     documents = []
     for part in re.split(r"(?m)^---.*$", text):
         with suppress(*_UNREADABLE):
-            documents.append(yaml.load(part, _LOADER))  # noqa: S506 - this loader makes only texts, lists and mappings
+            documents.append(yaml.load(part, yaml.CBaseLoader))  # noqa: S506 - this loader makes only texts, lists and mappings
     return documents
 
 

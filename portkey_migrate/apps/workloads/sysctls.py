@@ -13,7 +13,7 @@ from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Member, Node, Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
-from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.versions import minor
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.inspection.assignment.objects import Object

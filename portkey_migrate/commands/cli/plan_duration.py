@@ -13,6 +13,7 @@ from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.plan.home import SHARED, phase_files, shared_file
 from portkey_migrate.core.sizes import MIB
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal import state_files, trust
 
 _FOLDER = "durations"
@@ -23,7 +24,7 @@ def save(plan: Plan) -> None:
     seconds = soaks.seconds_left(soaks.timeline(plan), {}, datetime.fromtimestamp(0, UTC))  # no soak runs, so any time will do
     with suppress(MigrateError, OSError):  # `status` also works without it
         state_files.make_folder(trust.own_folder() / _FOLDER)
-        state_files.replace(trust.own_folder() / _FOLDER / plan.hash, f"{seconds:.0f}".encode())
+        replace_file(trust.own_folder() / _FOLDER / plan.hash, f"{seconds:.0f}".encode())
 
 
 def load(folder: Path) -> int | None:

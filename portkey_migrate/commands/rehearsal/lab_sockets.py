@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.journal import state_files, trust
 
@@ -31,7 +32,7 @@ def make(state: Path) -> str:
     own = _own_record(Path(path).parent)
     state_files.make_folder(own.parent)
     own.touch(mode=0o600)
-    state_files.replace(state / _RECORD, json.dumps({"socket": path}).encode())
+    replace_file(state / _RECORD, json.dumps({"socket": path}).encode())
     return path
 
 
@@ -56,7 +57,7 @@ def recorded_socket(state: Path) -> str:
 def record_time(state: Path, now: float) -> None:
     """`migrate status` does not ask the lab, and the journal does not show that time has passed. `cli/journal_status.py` reads it."""
     if path := recorded_socket(state):
-        state_files.replace(state / _RECORD, json.dumps({"socket": path, "now": now}).encode())
+        replace_file(state / _RECORD, json.dumps({"socket": path, "now": now}).encode())
 
 
 def exports_for(state: Path) -> str:

@@ -28,6 +28,7 @@ from portkey_migrate.core.model import Change, Observation, Ref, flatten
 from portkey_migrate.core.model.tasks import PLACEHOLDER, Words
 from portkey_migrate.core.plan import secrets
 from portkey_migrate.core.ports import TIMED_OUT, Attended, Ports, System
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_line, shell_word, visible
 from portkey_migrate.journal import state_files
 from portkey_migrate.systems import helm
@@ -172,7 +173,7 @@ class Commands(System):
             if installation.has_repository and not state_files.is_there(archive):
                 self._download(run, installation.pull(scratch))
                 for file in Path(scratch).glob("*.tgz"):
-                    state_files.replace(archive, file.read_bytes())
+                    replace_file(archive, file.read_bytes())
 
     def _render(self, run: _Run, command: Words, kubernetes: str) -> list[RenderedObject]:
         """Helm keeps the dependencies of the operator's own chart in its folder, and the installation finds them there.

@@ -28,7 +28,7 @@ from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.known_products import VERSIONS
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
-from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.versions import minor
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import count, listed, shell_line, shell_word

@@ -27,6 +27,7 @@ from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, CopiedObjects
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.data.relocation.ending import OLD_FOLDER, directories_that_stay, removal_of
@@ -34,7 +35,7 @@ from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.data.volumes.host_path_fence import MakeHostPathPolicy
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.inspection.workloads.images import is_still_pinned
-from portkey_migrate.journal import file, outages, state_files
+from portkey_migrate.journal import file, outages
 from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import CheckRecord, Subject, Transition
 from portkey_migrate.journal.to_undo import leftovers
@@ -140,7 +141,7 @@ class Finisher:
                 Reclaim(self.subjects.full_lifecycle(app), app, "reclaimed", self.journal).fire()
         ending, report = self._recorded(), self.state / REPORT
         with file.writing(report):
-            state_files.replace(report, formats.render(ending, "markdown", Terminal()).encode())
+            replace_file(report, formats.render(ending, "markdown", Terminal()).encode())
             for folder in self._folders():
                 shutil.rmtree(folder)
         warnings = (f"Warning: {warning}." for warning in ending.warnings if warning not in already_read)

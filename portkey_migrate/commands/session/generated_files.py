@@ -8,6 +8,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+from portkey_migrate.core.syncing import READABLE, replace_file
+
 #: What is new for an edited file goes into a second one, whose name ends with this.
 PROPOSAL = ".new"
 
@@ -32,10 +34,7 @@ def write_unless_edited(folder: Path, texts: Mapping[str, str]) -> Written:
     changed = [path for path, text in wanted.items() if path not in edited and present.get(path) != text]
     for path in changed:
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
-        unfinished = folder / ".unfinished"
-        unfinished.unlink(missing_ok=True)  # in a cloned repository it could be a link
-        unfinished.write_text(wanted[path], encoding="utf-8")
-        unfinished.replace(folder / path)
+        replace_file(folder / path, wanted[path].encode(), READABLE)
     removed = sorted(present.keys() - edited - wanted.keys())
     for path in removed:
         (folder / path).unlink()

@@ -9,6 +9,7 @@ from portkey_migrate.apps.gitops.takeover import engine_of
 from portkey_migrate.commands.report.git import GitPage
 from portkey_migrate.commands.session.generated_files import write_unless_edited
 from portkey_migrate.core.errors import Unreachable, Usage
+from portkey_migrate.core.syncing import READABLE, replace_file
 from portkey_migrate.moves.rebuild.page import README, Rebuild, read_rebuild
 from portkey_migrate.moves.rebuild.upgrades import PATCHES, SCRIPT, VALUES, Upgrade
 from portkey_migrate.moves.subjects.subjects import Subjects
@@ -46,10 +47,7 @@ def write(folder: TalosFolder, home: Path) -> GitPage:
         changed, removed = [path for path, text in texts.items() if before.get(path) != text], sorted(before.keys() - texts.keys())
         for path in changed:
             (top / path).parent.mkdir(parents=True, exist_ok=True)
-            unfinished = (top / path).with_suffix(".new")
-            unfinished.unlink(missing_ok=True)  # in a cloned repository it could be a link
-            unfinished.write_text(texts[path], encoding="utf-8")
-            unfinished.replace(top / path)
+            replace_file(top / path, texts[path].encode(), READABLE)
         for path in removed:
             (top / path).unlink()
     except OSError as error:

@@ -28,6 +28,7 @@ from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.entries.values import NAME
 from portkey_migrate.core.plan.home import shared_file
 from portkey_migrate.core.plan.loader import draft_app, texts_at
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import count, listed, shell_line
 from portkey_migrate.core.time_zones import is_utc
 from portkey_migrate.inspection.assignment.assignment import assign
@@ -368,9 +369,9 @@ def save(state: Path, home: Home, seen: Mapping[str, Any] | None) -> Sequence[st
     state_files.make_folder(state)
     if seen is not None:
         content = {"apiVersion": API_VERSION, "kind": "Home", "name": home.name, "summary": seen}
-        state_files.replace(state / SEEN, json.dumps(content, separators=(",", ":")).encode())
+        replace_file(state / SEEN, json.dumps(content, separators=(",", ":")).encode())
     text, not_simulated = simulation(home)
-    state_files.replace(state / SIMULATION, text.encode())
+    replace_file(state / SIMULATION, text.encode())
     return not_simulated
 
 

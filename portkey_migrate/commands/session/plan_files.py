@@ -15,6 +15,7 @@ from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.plan import loader
 from portkey_migrate.core.plan.home import SHARED, phase_files, shared_file
 from portkey_migrate.core.plan.names import Names
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal import state_files
 from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.methods import METHODS
@@ -60,7 +61,7 @@ def save_recorded_plan(plan: Plan, state: Path) -> None:
         for folder in (copy.parents[1], copy.parent, copy) if missing else ():
             state_files.make_folder(folder)
         for file in missing:
-            state_files.replace(copy / file.name, file.read_bytes())
+            replace_file(copy / file.name, file.read_bytes())
 
 
 def load_for_rollback(folder: Path, state: Path) -> tuple[Plan, PlanInvalid | None]:

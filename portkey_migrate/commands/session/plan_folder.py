@@ -13,6 +13,7 @@ from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.home import SHARED, phase_files, shared_file
+from portkey_migrate.core.syncing import READABLE, replace_file
 from portkey_migrate.journal import state_files
 from portkey_migrate.planning.answers import Choices
 from portkey_migrate.planning.replanning.parts import plain_text
@@ -70,7 +71,7 @@ class Proposal(NamedTuple):
 def save_proposal(state: Path, proposal: Proposal) -> None:
     content = {"apiVersion": API_VERSION, "kind": "Proposal", "files": proposal.files, "choices": proposal.choices._asdict()}
     state_files.make_folder(state)
-    state_files.replace(state / PROPOSAL, json.dumps(content).encode())
+    replace_file(state / PROPOSAL, json.dumps(content).encode())
 
 
 def load_proposal(state: Path) -> Proposal:
@@ -153,7 +154,4 @@ def keep_unusable(state: Path, texts: Mapping[str, str]) -> Path:
 
 def _write(file: Path, text: str) -> None:
     file.parent.mkdir(parents=True, exist_ok=True)
-    unfinished = file.with_name(".unfinished")
-    unfinished.unlink(missing_ok=True)  # in a cloned repository it could be a link
-    unfinished.write_text(text, encoding="utf-8")
-    unfinished.replace(file)
+    replace_file(file, text.encode(), READABLE)

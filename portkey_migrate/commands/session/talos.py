@@ -10,8 +10,8 @@ from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.generated_files import write_unless_edited
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import Plan
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.templates import render
-from portkey_migrate.journal import state_files
 from portkey_migrate.machines.talos.discovery import CONTROL_PLANE
 from portkey_migrate.machines.talos.patch_files import Machine, new_machines, patch_files, recorded_machines
 from portkey_migrate.moves.subjects.subjects import Subjects
@@ -55,7 +55,7 @@ def write_folder(folder: Path, machines: Sequence[Machine], plan: Plan, credenti
     try:
         written = write_unless_edited(folder, texts)
         if talosconfig := with_endpoints(credentials / TALOSCONFIG, endpoints):
-            state_files.replace(credentials / TALOSCONFIG, talosconfig.encode())
+            replace_file(credentials / TALOSCONFIG, talosconfig.encode())
     except OSError as error:
         raise Usage(f"{error.filename or folder} cannot be written: {error.strerror}", why="the files are incomplete", hint="migrate talos") from None
     return TalosFilesPage(str(folder), list(texts), written.changed, written.removed, [*written.notes(FOLDER), *_gaps(machines, credentials)])

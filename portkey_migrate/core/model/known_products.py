@@ -38,6 +38,10 @@ class Product(NamedTuple):
     overrides: tuple[tuple[str, Any, str], ...] = ()  # the path, the value and the reason of what Talos needs, whatever K3s has
     without_release: tuple[tuple[str, Any], ...] = ()  # values with which the chart does what the manifests of the product do
     privileged: bool = False  # its Pods use the host, which Talos allows only in a namespace with a label
+    serves_routes: bool = False  # it is an ingress controller, or implements the Gateway API
+    publishes_as: str = ""  # a word in the name of its controller, if that gives a route a name or a tunnel at a provider
+    monitors: bool = False  # a monitoring stack installs it, beside apps such as Grafana
+    creates_directories: bool = False  # Pods mount its volumes without a CSI driver
     why: str = ""  # a comment in the plan
 
     @property
@@ -81,7 +85,10 @@ ROWS = (
     Product("istio", "istio/pilot istio/proxyv2 istio/ztunnel istio/install-cni", acts_outside=True),
     Product("linkerd", "linkerd/*", acts_outside=True),
     Product("tailscale-operator", "tailscale/k8s-operator", groups="tailscale.com", acts_outside=True, resources_act_outside=True,
-            passive="ProxyClass", state_label="tailscale.com/managed=true", identity="operator"),
+            passive="ProxyClass", state_label="tailscale.com/managed=true", identity="operator", publishes_as="tailscale"),
+    Product("cloudflare-tunnel-ingress-controller", acts_outside=True, publishes_as="cloudflare"),
+    Product("ngrok-operator", acts_outside=True, publishes_as="ngrok"),
+    Product("netbird-operator", acts_outside=True, publishes_as="netbird"),
     Product("twingate-operator", "twingate/kubernetes-operator", groups="twingate.com", acts_outside=True, resources_act_outside=True),
     Product("argocd-image-updater", "argocd-image-updater", acts_outside=True),
     Product("flux-operator", "flux-operator", groups="fluxcd.controlplane.io", acts_outside=True, resources_act_outside=True,
@@ -109,9 +116,9 @@ ROWS = (
             title="the Actions Runner Controller", acts_outside=True, resources_act_outside=True),
     Product("prometheus-operator", "prometheus-operator", groups="monitoring.coreos.com", title="the Prometheus operator",
             chart="kube-prometheus-stack", acts_outside=True, state_label="app.kubernetes.io/managed-by=prometheus-operator",
-            state_manager="PrometheusOperator"),
-    Product("kube-state-metrics", "kube-state-metrics", acts_outside=True),
-    Product("node-exporter", "node-exporter", acts_outside=True),
+            state_manager="PrometheusOperator", monitors=True),
+    Product("kube-state-metrics", "kube-state-metrics", acts_outside=True, monitors=True),
+    Product("node-exporter", "node-exporter", acts_outside=True, monitors=True),
 
     Product("metrics-server", "metrics-server", "https://kubernetes-sigs.github.io/metrics-server/", Versions("3.13.1", program="0.8.1"),
             overrides=(("args", ["--kubelet-insecure-tls"], "the kubelets on Talos use self-signed certificates"),)),
@@ -121,10 +128,11 @@ ROWS = (
             why="gives Services an IP address", overrides=(("speaker.ignoreExcludeLB", True, "Talos excludes control planes by a label"),)),
     Product("local-path-provisioner", "local-path-provisioner local-volume-provisioner", "https://charts.containeroo.ch",
             Versions("0.0.37", has_run="0.0.31", program="0.0.36"), drivers={"local-path": "local-path", "*/*local-path*": "local-path"},
-            also_named="local-path", storage_classes="local-path", privileged=True,
+            also_named="local-path", storage_classes="local-path", privileged=True, creates_directories=True,
             overrides=(("nodePathMap", _TALOS_PATHS, "Talos allows writes only under /var"),),
             without_release=(("storageClass.provisionerName", "rancher.io/local-path"),)),
-    Product("nfs-subdir-external-provisioner", "nfs-subdir-external-provisioner nfs-client-provisioner", drivers={"*nfs-subdir*": "nfs"}),
+    Product("nfs-subdir-external-provisioner", "nfs-subdir-external-provisioner nfs-client-provisioner", drivers={"*nfs-subdir*": "nfs"},
+            creates_directories=True),
     Product("csi-driver-nfs", "nfsplugin", drivers={"*nfs.csi.k8s.io": "nfs"}, versioned_image="nfsplugin"),
     Product("longhorn", "longhornio/* longhornio-* longhorn-manager longhorn-ui longhorn-engine", "https://charts.longhorn.io",
             Versions("1.10.2"), "longhorn.io", {"*driver.longhorn.io": "longhorn"}, "Longhorn",
@@ -155,13 +163,14 @@ ROWS = (
     Product("mariadb-operator", "mariadb-operator", groups="k8s.mariadb.com", title="the MariaDB operator", resources_act_outside=True,
             state="Restore"),
     Product("gateway-api", groups="gateway.networking.k8s.io", title="the Gateway API"),  # it has only CRDs, which Envoy Gateway brings too
-    Product("envoy", "envoyproxy/gateway", groups="gateway.envoyproxy.io gateway.networking.k8s.io", title="Envoy Gateway"),
-    Product("contour", "projectcontour/contour", groups="projectcontour.io", title="Contour"),
-    Product("nginx-ingress", "nginx/nginx-ingress"),
-    Product("haproxy-ingress", "haproxytech/kubernetes-ingress haproxy-ingress"),
+    Product("envoy", "envoyproxy/gateway", groups="gateway.envoyproxy.io gateway.networking.k8s.io", title="Envoy Gateway", serves_routes=True),
+    Product("contour", "projectcontour/contour", groups="projectcontour.io", title="Contour", serves_routes=True),
+    Product("nginx-ingress", "nginx/nginx-ingress", serves_routes=True),
+    Product("haproxy-ingress", "haproxytech/kubernetes-ingress haproxy-ingress", serves_routes=True),
     Product("traefik", "traefik library-traefik", versions=Versions(has_run="40.2.0"), groups="traefik.io traefik.containo.us",
-            title="Traefik"),
-    Product("ingress-nginx", "ingress-nginx/* ingress-nginx/controller nginx-ingress-controller", versioned_image="controller"),
+            title="Traefik", serves_routes=True),
+    Product("ingress-nginx", "ingress-nginx/* ingress-nginx/controller nginx-ingress-controller", versioned_image="controller",
+            serves_routes=True),
     Product("argocd", "argoproj/argocd argocd", versions=Versions(has_run="9.5.21"), title="Argo CD", chart="argo-cd",
             groups="Application.argoproj.io ApplicationSet.argoproj.io AppProject.argoproj.io", resources_act_outside=True, passive="AppProject"),
     Product("flux-system", "fluxcd/* source-controller kustomize-controller fluxcd/helm-controller fluxcd/notification-controller",

@@ -5,16 +5,11 @@ from collections.abc import Iterator
 from ipaddress import ip_address, ip_interface, ip_network
 
 from portkey_migrate.core.model.plan import Node, Plan
+from portkey_migrate.core.model.versions import minor
 
 #: The oldest and the newest minor version of Kubernetes 1 that each Talos accepts (facts/talos#versions-of-kubernetes).
 KUBERNETES_OF_TALOS: dict[tuple[int, ...], tuple[int, int]] = {(1, 12): (30, 35), (1, 13): (31, 36), (1, 14): (32, 37)}
 DEFAULT_NETWORKS = {"pods": "10.244.0.0/16", "services": "10.96.0.0/12"}
-
-
-def minor(version: str) -> tuple[int, ...]:
-    """(1, 12) for v1.12.3; () for what is no version."""
-    found = re.match(r"v?(\d+)\.(\d+)", version)
-    return (int(found[1]), int(found[2])) if found else ()
 
 
 def taken_over_address(plan: Plan) -> str:

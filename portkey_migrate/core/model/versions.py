@@ -20,9 +20,16 @@ OF_PROGRAMS = {
 }
 PROPOSED_TALOS = OF_PROGRAMS["talos"].proposed
 OLDEST_KUBERNETES_OF_CILIUM = (1, 33)
+_VERSION = re.compile(r"v?(\d+)\.(\d+)(?:\.(\d+))?")
 
 
 def numbers(version: str) -> tuple[int, ...]:
-    """(1, 34, 3) for v1.34.3+k3s1; () for a text that does not begin with three numbers."""
-    found = re.match(r"v?(\d+)\.(\d+)\.(\d+)", version)
-    return tuple(map(int, found.groups())) if found else ()
+    """The numbers of a version: (1, 34, 3) for v1.34.3+k3s1. () for a text that does not begin with three numbers, such as a moving tag."""
+    found = _VERSION.match(version)
+    return tuple(map(int, found.groups())) if found and found[3] else ()
+
+
+def minor(version: str) -> tuple[int, ...]:
+    """The minor version: (1, 12) for v1.12.3 and for 1.12. () for what is no version."""
+    found = _VERSION.match(version)
+    return (int(found[1]), int(found[2])) if found else ()

@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from portkey_migrate.core.plan import pasted, secrets
+from portkey_migrate.core.plan import secrets
 from portkey_migrate.core.plan.faults import Fault
 from portkey_migrate.core.plan.secrets import Certainty
 from portkey_migrate.core.sizes import MIB
@@ -25,7 +25,6 @@ _MAX_SIZE = 4 * MIB  # parsing needs about 100 times the size of a file in memor
 _WRONG_LEVEL = ("did not find expected key", "did not find expected '-' indicator")
 _MERGE = "<<"  # https://yaml.org/type/merge.html
 _SECRET_FOUND = "a secret in plain text; remove it, and replace the secret if this file is in Git"  # noqa: S105 (a message)
-_Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 #: `method: {decide: [copy, stateless]}` stands for a value that the operator has to choose. `migrate init` writes it.
 DECIDE = "decide"
 UNDECIDED = "is not decided yet"
@@ -42,7 +41,7 @@ _BY_FIRST_CHARACTER = {first: [(tag, shape) for tag, shape, firsts in _SCALAR_PA
 _BY_FIRST_CHARACTER[""] = [(_TAG + "null", re.compile(""))]
 
 
-class _Parser(_Loader):  # type: ignore[misc]  # the C or the Python class, whichever is installed
+class _Parser(yaml.CSafeLoader):
     """Recognizes values as in YAML 1.2, which editors use to check the schema."""
 
     def resolve(self, kind: Any, value: str | None, implicit: Any) -> str:
@@ -193,7 +192,7 @@ def read(file: str, data: bytes) -> Document:
     if len(data) > _MAX_SIZE:
         return Document(file, faults=[Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // MIB} MiB, the limit for a plan file")])
     try:
-        text = pasted.as_yaml(data.decode("utf-8-sig"))
+        text = data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         before = data[: error.start]
         return Document(file, faults=[Fault(file, before.count(b"\n") + 1, error.start - before.rfind(b"\n"), "", "is not UTF-8")])

@@ -12,7 +12,7 @@ from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok
-from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.versions import minor
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.disks.discovery import loss_of_owner, read_location

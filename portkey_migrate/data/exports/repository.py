@@ -25,6 +25,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
 from portkey_migrate.core.errors import NoReply, SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
+from portkey_migrate.core.model.versions import minor
 from portkey_migrate.core.ports import Clock, CommandResult, RunCommand, System
 from portkey_migrate.systems.output import parsing
 from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
@@ -341,8 +342,7 @@ def _size(snapshot: Mapping[str, Any]) -> BackupSize:
 
 
 def is_supported(version: str) -> bool:
-    found = re.match(r"(\d+)\.(\d+)", version)
-    return found is not None and tuple(map(int, found.groups())) >= LEAST
+    return minor(version) >= LEAST
 
 
 def least_version() -> str:

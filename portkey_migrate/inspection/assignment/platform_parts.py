@@ -22,7 +22,7 @@ from portkey_migrate.inspection.assignment.rights import rights_to_write
 from portkey_migrate.inspection.workloads.single_programs import why_single
 
 #: Products that are installed beside apps, in the release of a monitoring stack. Their neighbours are no platform because of them.
-_BESIDE_APPS = frozenset({"prometheus-operator", "kube-state-metrics", "node-exporter", "agent", "prometheus"})
+_BESIDE_APPS = frozenset({"agent", "prometheus", *(product.name for product in ROWS if product.monitors)})
 #: Images beside that of a CSI driver or a controller, often before it.
 _SIDECAR = re.compile(r"(^|/)(csi-(attacher|provisioner|resizer|snapshotter|node-driver-registrar)|livenessprobe|kube-rbac-proxy)$")
 #: Folders of a node that only an agent of the node reads.

@@ -20,7 +20,7 @@ from portkey_migrate.inspection.assignment.platform_parts import main_image, pro
 from portkey_migrate.systems import helm
 
 _LONGEST_NAME = 48
-_MONITORING = ("prometheus-operator", "kube-state-metrics", "node-exporter")
+_PROMETHEUS_OPERATOR = "prometheus-operator"
 
 
 @dataclass(frozen=True)
@@ -62,8 +62,8 @@ def components_of(assignment: Assignment, terms: Terms) -> list[Component]:
 
     def name_of(key: ObjectKey) -> str:
         installation, product = installation_of(key), products[key]
-        if installation in with_alertmanager and (product is None or product.name in _MONITORING):
-            return _MONITORING[0]
+        if installation in with_alertmanager and (product is None or product.monitors):
+            return _PROMETHEUS_OPERATOR
         if isinstance(installation, tuple) and installation != key and installation not in of_apps:
             name = installation[-1]
         else:
@@ -73,7 +73,7 @@ def components_of(assignment: Assignment, terms: Terms) -> list[Component]:
     found = []
     for name, workloads in sorted(grouped((name_of(key), key) for key in products).items()):
         known = sorted({product.name: product for key in workloads if (product := products[key])}.values(), key=_precedence)
-        serves_an_alertmanager = bool(with_alertmanager) and _MONITORING[0] in (name, *(product.name for product in known))
+        serves_an_alertmanager = bool(with_alertmanager) and _PROMETHEUS_OPERATOR in (name, *(product.name for product in known))
         needs_decision = not (serves_an_alertmanager or terms.moves_at_once) and (not known or any(product.acts_outside for product in known))
         component = Component(name, workloads, known, needs_decision, Way.COPIED)
         way = _way_of(component, assignment, terms)

@@ -9,7 +9,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
-from portkey_migrate.core.model.known_products import Product, of_driver
+from portkey_migrate.core.model.known_products import ROWS, Product, of_driver
 from portkey_migrate.inspection.assignment.api_calls import EXTENSIONS, services_behind
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import ObjectMeta, is_custom, products_of, short_kind
@@ -24,7 +24,7 @@ from portkey_migrate.systems.kube.listings import IS_CERTIFICATE
 
 ARGOCD_SECRET = "argocd.argoproj.io/secret-type"  # noqa: S105 (the name of a label)
 #: The controllers that give a route a name or a tunnel at a provider.
-_PUBLISHES_ELSEWHERE = re.compile("tailscale|cloudflare|ngrok|netbird")
+_PUBLISHES_ELSEWHERE = re.compile("|".join(product.publishes_as for product in ROWS if product.publishes_as))
 
 
 class Exceptions:

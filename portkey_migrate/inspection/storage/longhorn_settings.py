@@ -6,6 +6,8 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+import durationpy
+
 from portkey_migrate.core.model import value_at
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
 from portkey_migrate.systems.talos.documents import documents
@@ -75,7 +77,6 @@ DEFAULTS = {
     "upgrade-checker": "true",
 }
 CONFIG_MAPS = ("longhorn-default-setting", "longhorn-default-resource")
-_SECONDS = {"h": 3600, "m": 60, "s": 1}
 
 Settings = Mapping[str, str]
 
@@ -114,8 +115,8 @@ def stated_settings(cluster: ClusterObjects) -> dict[str, str]:
         if ObjectMeta(target).name == "default":
             spec = target.get("spec") or {}
             found |= {URL: spec.get("backupTargetURL") or "", SECRET: spec.get("credentialSecret") or ""}
-            if parts := re.findall(r"(\d+)([hms])", spec.get("pollInterval") or ""):
-                found[INTERVAL] = str(sum(int(number) * _SECONDS[unit] for number, unit in parts))
+            if interval := spec.get("pollInterval"):
+                found[INTERVAL] = f"{durationpy.from_str(interval).total_seconds():.0f}"
     return found
 
 

@@ -7,13 +7,11 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.core.model.known_products import of_driver
 
-_WITH_DIRECTORIES = ("local-path-provisioner", "nfs-subdir-external-provisioner")
-
 
 def creates_directories(provisioner: str) -> bool:
     """Whether its volumes are known to be directories that Pods mount without a CSI driver."""
     product, _ = of_driver(provisioner)
-    return product is not None and product.name in _WITH_DIRECTORIES
+    return product is not None and product.creates_directories
 
 
 def is_csi_driver(provisioner: str, side: str, read: Callable[[Ref], Observation]) -> bool:

@@ -1,13 +1,13 @@
 """What a command gets from its command line: its options, its files and its cluster."""
 
 import json
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+import durationpy
 import yaml
 
 from portkey_migrate.lab.api.message import Request, Response
@@ -23,7 +23,6 @@ from portkey_migrate.lab.world import Simulation
 #: An option that can stand without a value.
 FLAG = "flag"
 VALUE = "value"
-_SECONDS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 
 
 class UsageError(Exception):
@@ -80,10 +79,10 @@ def parse(argv: Sequence[str], known: Mapping[str, str], short: Mapping[str, str
 
 def seconds(text: str) -> float:
     """A duration as Go writes it: 5m, 1h30m, 300s."""
-    parts = re.findall(r"([\d.]+)(ms|h|m|s)", text)
-    if not parts or "".join(number + unit for number, unit in parts) != text:
-        raise UsageError(f'invalid argument "{text}" for "--timeout" flag: time: invalid duration "{text}"')
-    return sum(float(number) * _SECONDS[unit] for number, unit in parts)
+    try:
+        return float(durationpy.from_str(text).total_seconds())
+    except durationpy.DurationError:
+        raise UsageError(f'invalid argument "{text}" for "--timeout" flag: time: invalid duration "{text}"') from None
 
 
 def read(path: str, stdin: str) -> str:

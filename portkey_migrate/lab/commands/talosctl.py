@@ -79,7 +79,7 @@ class _Command(FileCommands):
 
     def _authority_of_client(self) -> str:
         file = self.arguments.get("talosconfig") or str(Path.home() / ".talos" / "config")
-        config = yaml.load(self._read(file), getattr(yaml, "CSafeLoader", yaml.SafeLoader)) or {}  # noqa: S506 (a safe loader)
+        config = yaml.load(self._read(file), yaml.CSafeLoader) or {}
         name = self.arguments.get("context") or config.get("context", "")
         if name not in config.get("contexts", {}):
             raise TalosError(f'failed to determine endpoints: context "{name}" is not defined in the client configuration')

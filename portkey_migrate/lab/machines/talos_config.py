@@ -57,7 +57,7 @@ class ConfigError(Exception):
 def parse(text: str) -> list[Object]:
     """The documents of a configuration or a patch. Raises `ConfigError` for unknown kinds and keys."""
     try:
-        documents = [one for one in yaml.load_all(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)) if one]
+        documents = [one for one in yaml.load_all(text, yaml.CSafeLoader) if one]
     except yaml.YAMLError as error:
         raise ConfigError(f"failed to parse config: {str(error).splitlines()[0]}") from None
     for one in documents:
@@ -88,7 +88,7 @@ def _unknown_keys(document: Object) -> Object:
 
 
 def dump(documents: Iterable[Object]) -> str:
-    return "---\n".join(yaml.dump(one, Dumper=getattr(yaml, "CSafeDumper", yaml.SafeDumper), sort_keys=False, width=10_000) for one in documents)
+    return "---\n".join(yaml.dump(one, Dumper=yaml.CSafeDumper, sort_keys=False, width=10_000) for one in documents)
 
 
 def patched(documents: Sequence[Object], patches: Iterable[Object]) -> list[Object]:

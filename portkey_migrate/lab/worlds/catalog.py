@@ -22,7 +22,6 @@ from portkey_migrate.lab.world import Simulation
 lazy from portkey_migrate.lab.worlds.builder import build_world  # it imports most of the lab, which the completion of a name does not need
 
 _FOLDER = resources.files("portkey_migrate.lab.worlds")
-_FAST_LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _BELONGS_TO_APPS = ("apps", "git", "together", "usb", "pinned")
 
 
@@ -35,7 +34,7 @@ def facts(name_or_file: str) -> dict[str, Any]:
     """A world's file, merged over the one that `like` names. Do not change the result. Raises `KeyError` for an unknown world."""
     path = Path(name_or_file)
     if name_or_file in names():
-        content: dict[str, Any] = yaml.load((_FOLDER / f"{name_or_file}.yaml").read_text(), _FAST_LOADER)  # noqa: S506 (a safe loader)
+        content: dict[str, Any] = yaml.load((_FOLDER / f"{name_or_file}.yaml").read_text(), yaml.CSafeLoader)
     elif path.suffix in (".yaml", ".yml") and path.is_file():
         content = yaml.safe_load(path.read_text())  # its errors quote the line
     else:

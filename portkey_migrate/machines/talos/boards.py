@@ -4,7 +4,6 @@ Talos counts as installed on that card, so no installer runs that would correct 
 """
 
 import math
-import re
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.core.cluster.context import Context
@@ -15,6 +14,7 @@ from portkey_migrate.core.model import Node, Plan
 from portkey_migrate.core.model.boards import BOARDS, CARD, board_of
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, ON_MACHINE, OWNER_CAN_MEND, CheckResult, block, ok, warn
+from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.systems.k3s.k3s_service import Read
@@ -56,14 +56,10 @@ def image_of(node: Node, plan: Plan) -> Build:
     for other in plan.nodes.values():
         if other.board != node.board and build.schematic in installer_of(other, plan):
             raise Blocked(f"{node.name} and {other.name} are different kinds of machines, so each needs its own installer", fix=fix)
-    if _numbers(build.version) < _numbers(board.since):
+    if numbers(build.version) < numbers(board.since):
         why = f"Talos {build.version} has no overlay for the {board.title} {node.name}"
         raise Blocked(why, fix=Fix(f"set {board.since} or later in `talos` and `installer` of phases/migration.yaml"))
     return build
-
-
-def _numbers(version: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", version)[:3]]
 
 
 def least_size(node: Node, hardware: Hardware) -> int:

@@ -13,8 +13,8 @@ from portkey_migrate.core.model import Node, Ref, value_at
 from portkey_migrate.core.model.hardware import Disk
 from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.model.stored_values import decode
-from portkey_migrate.core.model.talos_settings import fails_with_uefi, host_name, minor, plan_problems
-from portkey_migrate.core.model.versions import PROPOSED_TALOS
+from portkey_migrate.core.model.talos_settings import fails_with_uefi, host_name, plan_problems
+from portkey_migrate.core.model.versions import PROPOSED_TALOS, minor
 from portkey_migrate.core.plan.edits import is_edited
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.inspection.network.kube_vip import kube_vip_addresses

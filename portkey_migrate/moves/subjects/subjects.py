@@ -19,6 +19,7 @@ from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import NOWHERE
 from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.inspection.assignment.reading import unassigned_objects
 from portkey_migrate.inspection.nodes.node_liveness import KEPT_OBSERVATIONS
@@ -402,7 +403,7 @@ class _MigrationOfSubject(_RecordedMigration):
     def as_script(self, name: str, command: str) -> str:
         script = state_files.page_of(self._subjects.journal.state, name).with_suffix(".sh").absolute()
         try:
-            state_files.replace(script, f"{command}\n".encode())
+            replace_file(script, f"{command}\n".encode())
         except OSError:
             return command
         return f"sh {shell_word(script)}"

@@ -6,8 +6,7 @@ from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.known_products import PRODUCTS, ROWS, Product
-from portkey_migrate.core.model.talos_settings import minor
-from portkey_migrate.core.model.versions import numbers
+from portkey_migrate.core.model.versions import minor, numbers
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, pod_template
 from portkey_migrate.inspection.assignment.platform_parts import main_image
 from portkey_migrate.planning.home import Home

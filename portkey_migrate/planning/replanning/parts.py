@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Any
 
 from portkey_migrate.core.errors import PlanInvalid
-from portkey_migrate.core.plan import document, pasted
+from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.document import DECIDE, Undecided
 from portkey_migrate.core.plan.faults import messages
 from portkey_migrate.core.yaml_writer import entry
@@ -84,7 +84,7 @@ def parse(file: str, text: str) -> Part:
         faults = [read.fault((), "should be a mapping")]
     if faults:
         raise PlanInvalid("the plan cannot be read", why=messages(faults)[0], hint="migrate lint", faults=messages(faults))
-    lines = pasted.as_yaml(text).removesuffix("\n").split("\n")
+    lines = text.removesuffix("\n").split("\n")
     part = _Splitter(lines).part(None, read.root, _plain(read.value), range(len(lines)), 0)
     return replace(part, head=(), indent=0) if part.head is None else replace(part, children=dict(_with_remarks(part.children)))
 

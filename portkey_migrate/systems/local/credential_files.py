@@ -75,7 +75,7 @@ def files_of(kubeconfig: str) -> list[Path]:
 def kubeconfig_content(file: Path) -> Mapping[str, Any]:
     """Raises `NoKubeconfig` for a file that cannot be used. No error quotes the file, which has tokens and keys."""
     try:
-        values = yaml.load(file.read_bytes(), getattr(yaml, "CSafeLoader", yaml.SafeLoader)) or {}  # noqa: S506 - a safe loader
+        values = yaml.load(file.read_bytes(), yaml.CSafeLoader) or {}
     except FileNotFoundError, NotADirectoryError:
         return {}
     except PermissionError:

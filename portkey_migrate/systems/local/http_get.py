@@ -36,11 +36,14 @@ def fetch(address: str, host: str, path: str, timeout: float, port: int = _HTTPS
     try:
         with ExitStack() as open_sockets:
             connection, der = _connect(open_sockets, _split(address, port), "" if port == _HTTP else host, timeout)
-            lines = (f"GET {quote(path, safe=_IN_A_URL)} HTTP/1.1", *(f"{name}: {value}" for name, value in sent.items()))
+            client = http.client.HTTPConnection("")
+            client.sock = connection
+            client.putrequest("GET", quote(path, safe=_IN_A_URL), skip_host=True, skip_accept_encoding=True)
+            for name, value in sent.items():
+                client.putheader(name, value)
             with suppress(ssl.SSLEOFError, BrokenPipeError, ConnectionResetError):  # the reason is in the alert that the next read returns
-                connection.sendall("\r\n".join((*lines, "", "")).encode())
-            response = open_sockets.enter_context(http.client.HTTPResponse(connection, method="GET"))
-            response.begin()
+                client.endheaders()
+            response = open_sockets.enter_context(client.getresponse())
             received = {name.lower(): value for name, value in response.getheaders()}
             body = b"" if received.get("content-type", "").startswith(_STREAMS) else _body(response, connection, deadline)
             status = response.status
@@ -87,7 +90,7 @@ def _body(response: http.client.HTTPResponse, connection: socket.socket, deadlin
     """As much of the body as arrives in time. A slow body does not make the status worthless."""
     body = b""
     with suppress(TimeoutError):
-        while len(body) < _MAX_BODY and (left := deadline - time.monotonic()) > 0:
+        while not response.isclosed() and len(body) < _MAX_BODY and (left := deadline - time.monotonic()) > 0:
             connection.settimeout(left)
             if not (part := response.read1(_MAX_BODY - len(body))):
                 break

@@ -12,7 +12,7 @@ from typing import Any
 
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.versions import minor
 from portkey_migrate.systems import cilium
 from portkey_migrate.systems.talos import longhorn_disks, network
 from portkey_migrate.systems.talos.documents import Document, documents_in, documents_of, merged, sets_time

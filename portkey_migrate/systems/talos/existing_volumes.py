@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.versions import minor
 
 EXISTING_VOLUME, KIND = "ExistingVolume", "ExistingVolumeConfig"  # of a `Ref`, and of its document
 #: Talos also mounts vfat, but reads no UUID from it.

@@ -17,8 +17,8 @@ from portkey_migrate.core.errors import Blocked, SendRefused, Unreachable, Usage
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.hardware import Disk
-from portkey_migrate.core.model.talos_settings import host_name, minor
-from portkey_migrate.core.model.versions import PROPOSED_TALOS
+from portkey_migrate.core.model.talos_settings import host_name
+from portkey_migrate.core.model.versions import PROPOSED_TALOS, minor
 from portkey_migrate.core.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s.hardware import is_boot_medium, is_disk

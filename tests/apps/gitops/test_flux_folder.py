@@ -221,7 +221,7 @@ def test_file_of_the_operator_is_not_replaced(tmp_path):
 
 
 def test_link_in_place_of_a_temporary_file_is_not_followed(tmp_path):
-    other, link = tmp_path / "other", tmp_path / "git/clusters/talos/root.new"
+    other, link = tmp_path / "other", tmp_path / "git/clusters/talos/root.yaml.unfinished"
     other.write_text("unchanged")
     link.parent.mkdir(parents=True)
     link.symlink_to(other)

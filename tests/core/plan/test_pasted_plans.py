@@ -1,10 +1,11 @@
-"""A plan that was copied from a page or a chat means the same as its original."""
+"""A plan that was copied from a page or a chat means the same as its original, or is refused with the line."""
 
 import re
 from dataclasses import replace
 
 import pytest
 
+from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.loader import load
 from tests.core.plan.conftest import FILES, NAMES
@@ -16,19 +17,20 @@ def read(text):
     return document.read("apps.yaml", text.encode())
 
 
-@pytest.mark.parametrize(
-    "text",
-    [
-        TEXT.replace(" ", "\u00a0"),
-        TEXT.replace("  ", "\u00a0 "),
-        TEXT.replace(": ", ":\u202f"),
-        f"```yaml\n{TEXT}```",
-        f"~~~\n{TEXT}~~~\n".replace("\n", "\r\n").replace(" ", "\u00a0"),
-    ],
-)
-def test_pasted_file_has_the_same_values(text):
-    assert read(text).faults == []
-    assert read(text).value == read(TEXT).value
+def test_file_of_windows_has_the_same_values():
+    saved = read("\N{BOM}" + TEXT.replace("\n", "\r\n"))
+    assert (saved.faults, saved.value) == ([], read(TEXT).value)
+
+
+def test_fence_is_refused_with_its_line():
+    assert [*map(str, read(f"```yaml\n{TEXT}```").faults)] == ["apps.yaml:1:1: invalid YAML: the line is a Markdown code fence; remove it"]
+
+
+@pytest.mark.parametrize("spaces", ["  ", ": ", "- "])
+def test_plan_with_no_break_spaces_is_refused(write, spaces):
+    files = {name: text.replace(spaces, spaces.replace(" ", "\u00a0")) for name, text in FILES.items()}
+    with pytest.raises(PlanInvalid):
+        load(write(files), NAMES)
 
 
 @pytest.mark.parametrize("value", ["/media/My\u00a0Films", "Attention\u00a0:\u00a0pause", "Room\u00a0#3"])
@@ -42,10 +44,6 @@ def test_fence_inside_a_text_stays():
 
 def test_indented_fence_is_named():
     assert str(read("apps:\n  ```yaml\n  a: b\n").faults[0]) == "apps.yaml:2:3: invalid YAML: the line is a Markdown code fence; remove it"
-
-
-def test_other_fault_of_a_pasted_file_keeps_its_line():
-    assert [fault.line for fault in read("```\na:\u00a0b\nc: d\ne: ]\n```\n").faults] == [4]
 
 
 def test_choices_are_read_in_any_case(write):

@@ -5,6 +5,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+import durationpy
+
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.images import short_reference
 from portkey_migrate.systems.kube.quantities import value_of
@@ -19,8 +21,7 @@ _OF_INGRESS_CONTROLLERS = ("nginx.ingress.kubernetes.io/", "traefik.ingress.kube
 _WITHOUT_DEFAULTS = ("data", "annotations", "args", "command")
 _ADDED_BY_RELOADER = "STAKATER_"
 _OPTION = re.compile(r"(--?[A-Za-z][\w.-]{0,80})=|(--[A-Za-z][\w.-]{0,80})$")
-_SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0}
-_ITEM = object()  # stands for an item of a list, beside its fields
+_ITEM = sentinel("_ITEM")  # stands for an item of a list, beside its fields
 
 
 def differing_fields(first: Object, second: Object) -> set[Path]:
@@ -94,6 +95,6 @@ def _amounts(text: str) -> set[tuple[str, float]]:
     amounts = set()
     with suppress(ValueError):
         amounts.add(("quantity", value_of(text)))
-    if re.fullmatch(r"(\d+[hms])+", text):
-        amounts.add(("seconds", sum(int(number) * _SECONDS[unit] for number, unit in re.findall(r"(\d+)([hms])", text))))
+    with suppress(durationpy.DurationError):
+        amounts.add(("seconds", durationpy.from_str(text).total_seconds()))
     return amounts

@@ -1,5 +1,6 @@
 """`migrate history`."""
 
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 import click
@@ -7,6 +8,7 @@ import click
 from portkey_migrate.commands.cli import journal_status, options, printing, run_command, subjects
 from portkey_migrate.commands.report.status.history import History
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.plan import times
 from portkey_migrate.journal.read import history, load
 
 
@@ -35,9 +37,8 @@ def _parse_since(since: str | None, now: datetime) -> datetime | None:
     """`now`: by the clock of the journal, which in the lab is not the clock of this machine."""
     if since is None:
         return None
-    units = {"m": 60, "h": 3600, "d": 86400}
-    if since[:-1].isdigit() and since[-1] in units:
-        return now - timedelta(seconds=int(since[:-1]) * units[since[-1]])
+    with suppress(ValueError):
+        return now - timedelta(seconds=times.seconds(since))
     try:
         return datetime.fromisoformat(since).astimezone(UTC)
     except ValueError:

@@ -1,7 +1,7 @@
 """`migrate lab`."""
 
-import re
 import sys
+from contextlib import suppress
 
 import click
 
@@ -9,10 +9,9 @@ from portkey_migrate.commands.cli import completion, options, paths, printing, r
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.rehearsal import Rehearsal, lab_start
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.plan import times
 from portkey_migrate.core.text import shell_line
 lazy from portkey_migrate.commands.rehearsal import lab_session
-
-UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 @click.group("lab", no_args_is_help=True)
@@ -89,8 +88,7 @@ def down() -> None:
 
 def seconds(text: str) -> float:
     """Seconds of a duration such as `90s`, `15m`, `1h30m` or `7d`."""
-    parts = re.findall(r"(\d+\.?\d*|\.\d+)([smhd])", text)
-    total = sum(float(number) * UNITS[unit] for number, unit in parts)
-    if total and "".join(number + unit for number, unit in parts) == text.strip():
-        return total
+    with suppress(ValueError):
+        if total := times.seconds(text):
+            return total
     raise Usage(f"{text!r} is not a duration", why="a duration is a number and a unit: 90s, 15m, 48h, 7d", hint="migrate lab wait 7d")

@@ -19,8 +19,9 @@ from portkey_migrate.commands.session.recovery.passphrase import (
 from portkey_migrate.commands.session.session import Session
 from portkey_migrate.core.errors import CopyRefused, Locked, Refused, Unreachable, Usage
 from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import listed, shell_word
-from portkey_migrate.journal import encryption, restoration, state_files
+from portkey_migrate.journal import encryption, restoration
 from portkey_migrate.journal.archive import Archive
 from portkey_migrate.journal.encryption import CopyKey
 
@@ -101,7 +102,7 @@ def back_up(session: Session, file: Path | None, passphrase: str) -> list[str]:
         lines.append(f"Warning: the clusters did not receive a copy: {error.what}.")
     if file is not None:
         try:
-            state_files.replace(file, encryption.encrypt_file(copies.archive(for_file=True).packed(), passphrase))
+            replace_file(file, encryption.encrypt_file(copies.archive(for_file=True).packed(), passphrase))
         except OSError as error:
             raise Usage(f"{error.filename or file} cannot be used: {error.strerror}", hint=f"ls -ld {shell_word(file.parent)}") from None
         lines.append(f"The journal is copied to {file}.")

@@ -18,6 +18,7 @@ from portkey_migrate.commands.session.recovery.passphrase import chosen_passphra
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, OWN_NAMESPACE
 from portkey_migrate.core.errors import MigrateError, SendError, SendRefused
 from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.data.exports.repository import PASSWORD
 from portkey_migrate.journal import archive, file, hmac_keys, state_files
@@ -123,7 +124,7 @@ class JournalCopies:
     def write_file(self) -> Path:
         copy_key = self.require_key()
         with file.writing(self.path):
-            state_files.replace(self.path, copy_key.with_key(self.archive(for_file=True).packed()))
+            replace_file(self.path, copy_key.with_key(self.archive(for_file=True).packed()))
         return self.path
 
     def _store(self, copy_key: CopyKey, subject_id: str) -> bool:
@@ -189,8 +190,8 @@ class JournalCopies:
             folder = self.journal.state / f"{file.NAME}.missed-{position_text(stored.position)}"
             with file.writing(folder):
                 state_files.make_folder(folder)
-                state_files.replace(folder / "key.age", stored.identity)
-                state_files.replace(folder / "copy.age", stored.content)
+                replace_file(folder / "key.age", stored.identity)
+                replace_file(folder / "copy.age", stored.content)
             text = f"{CLUSTERS[side]} had a copy of the journal with steps that this one may lack. It is kept in {folder}"
             self.say({"event": "note", "text": f"Warning: {text}. See docs/trouble/recovery.md#a-copy-that-was-missed"})
         return secrets

@@ -10,7 +10,6 @@ import yaml
 _OF_THE_PLAN = "{plan}/"
 #: A path inside a longer value, such as a line for a shell.
 _WORD = re.compile(r"(?:\{plan\}/)?[^\s\"'`=@,;:<>|&(){}]+")
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
 def files_of_plan(home: Path, state: Path) -> set[Path]:
@@ -31,4 +30,4 @@ def files_of_plan(home: Path, state: Path) -> set[Path]:
 
 def _values_in(path: Path) -> Iterator[str]:
     with suppress(yaml.YAMLError):  # a rollback also runs with a plan that is invalid
-        yield from (token.value for token in yaml.scan(path.read_bytes(), _LOADER) if isinstance(token, yaml.ScalarToken))
+        yield from (token.value for token in yaml.scan(path.read_bytes(), yaml.CSafeLoader) if isinstance(token, yaml.ScalarToken))

@@ -6,6 +6,7 @@ from textwrap import wrap
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.journal import state_files
 from portkey_migrate.journal.encryption import PASSPHRASE_FILE, CopyKey
@@ -62,8 +63,8 @@ def create_key(connections: Connections, passphrase: str) -> tuple[CopyKey, str]
         state_files.make_folder(credentials)
         if generated:  # before the key, so that no copy is ever made for a passphrase that is lost
             if not state_files.is_there(credentials / ".gitignore"):
-                state_files.replace(credentials / ".gitignore", b"*\n")  # ~/.config can be a repository of dotfiles
-            state_files.replace(file, f"{generated}\n".encode())
+                replace_file(credentials / ".gitignore", b"*\n")  # ~/.config can be a repository of dotfiles
+            replace_file(file, f"{generated}\n".encode())
         key.save(credentials)
         if not generated:
             file.unlink(missing_ok=True)

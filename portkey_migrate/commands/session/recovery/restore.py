@@ -40,6 +40,7 @@ from portkey_migrate.core.errors import (
 )
 from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import CLUSTERS, Side
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.journal import archive, encryption, restoration, state_files
@@ -214,7 +215,7 @@ class Restore:
         """A copy has the kubeconfig of the Talos that `migrate` has created, and the address of the repository. They can have a newer one."""
         kubeconfig = copy.below(archive.CREDENTIALS).get(KUBECONFIG)
         if "target" not in self._kubes and kubeconfig is not None:
-            state_files.replace(scratch / KUBECONFIG, kubeconfig)
+            replace_file(scratch / KUBECONFIG, kubeconfig)
             self._read_cluster("target", lambda: self._connections.created_kube(scratch / KUBECONFIG))
         if not self._repositories:
             self._read_repository(copy.manifest.repository)
@@ -377,7 +378,7 @@ def _write(folder: Path, files: Mapping[str, bytes]) -> None:
         path = folder / name
         if not path.parent.is_dir():
             state_files.make_folder(path.parent)
-        state_files.replace(path, content)
+        replace_file(path, content)
         if content.startswith(b"#!"):
             path.chmod(0o700)
 

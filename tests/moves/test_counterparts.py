@@ -128,6 +128,21 @@ def test_no_fate_changes_with_a_name(seed):
     assert fates.last == {ObjectKey.of(objects["schedule"])}
 
 
+def test_child_with_a_new_name_stands_for_only_one_child_of_k3s():
+    objects = named_cluster(random.Random(0))  # noqa: S311 (a seed makes a failure repeatable)
+    on_talos = after_the_tasks(objects)
+    home = objects["resource"]["metadata"]["namespace"]
+
+    def child(name):
+        return manifest(f"Service/{home}/{name}", owner=objects["resource"])
+
+    objects |= {name: child(name) for name in ("reader-5f7c", "writer-5f7c")}
+    (refusal,) = refusals(objects, [*on_talos, child("writer-91ab")])
+    assert "reader-5f7c" in refusal.message
+    assert "writer" not in refusal.message
+    assert refusals(objects, [*on_talos, child("writer-91ab"), child("reader-91ab")]) == []
+
+
 @pytest.mark.parametrize("seed", range(8))
 def test_each_object_without_a_counterpart_blocks_until_it_is_accepted(seed):
     objects = named_cluster(random.Random(seed))  # noqa: S311 (a seed makes a failure repeatable)

@@ -3,6 +3,7 @@
 It does not ask which rule has given that fate, so a wrong rule ends in a refusal and not in a loss.
 """
 
+from difflib import SequenceMatcher
 from functools import cached_property
 
 from portkey_migrate.apps.gitops.absent_deployers import reason_against_deployer
@@ -38,7 +39,7 @@ class Counterparts:
         if self._describes_one_cluster(key):
             return False
         if key in self._assignment.index.owners and key not in self._assignment.index.workloads:
-            return self._is_expected_of_its_owner(key) and not self._has_sibling(key)
+            return self._is_expected_of_its_owner(key) and not self._is_renamed(key)
         if is_deployer(key):
             return not reason_against_deployer(key, self._context)
         return not (self._is_part_of_an_api(key) or self._is_part_of_a_component(key))
@@ -68,10 +69,18 @@ class Counterparts:
         on_k3s, on_talos = ({path: value for path, value in content.items() if not path.startswith("metadata.")} for content in contents)
         return on_k3s == on_talos
 
-    def _has_sibling(self, key: ObjectKey) -> bool:
-        """Whether the owner has another object of this kind on Talos, whose name K3s does not have. A name can end with a hash or a UID."""
-        children = self._talos.children.get(self._assignment.index.top(key), ())
-        return any(child.kind == key.kind and child not in self._assignment.objects for child in children)
+    def _is_renamed(self, key: ObjectKey) -> bool:
+        """Whether the owner has made this object under another name on Talos. A name can end with a hash or a UID.
+
+        Each new name stands for one object of K3s, the one whose name is most like it.
+        """
+        top = self._assignment.index.top(key)
+        on_k3s = (child for child in self._assignment.index.children.get(top, ()) if child.kind == key.kind)
+        unpaired = sorted(child for child in on_k3s if child not in self._on_talos and self._is_expected_of_its_owner(child))
+        for child in sorted(self._talos.children.get(top, ())):
+            if unpaired and child.kind == key.kind and child not in self._assignment.objects:
+                unpaired.remove(max(unpaired, key=lambda old: SequenceMatcher(a=old.name, b=child.name).ratio()))
+        return key not in unpaired
 
     def _is_part_of_an_api(self, key: ObjectKey) -> bool:
         """Whether an object is a CRD of a product or group that Talos has, or guards such CRDs. Custom resources are looked for themselves."""

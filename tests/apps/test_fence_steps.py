@@ -4,17 +4,14 @@ import re
 
 import pytest
 
-from portkey_migrate.apps.fence import LabelFence, fence_blocks_only_its_app
+from portkey_migrate.apps.fence import LabelFence
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import of_app, own_name
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import AppInventory, Change, Member, Ref
-from portkey_migrate.traffic.earlier_releases.names import CLOSED
-from portkey_migrate.traffic.earlier_releases.traefik import TraefikCloseRoute, TraefikRoute
+from portkey_migrate.core.model import Change, Ref
 from tests.support.fake_cluster import FakeCluster
 from tests.support.journals import EMPTY_PLAN
-from tests.support.manifests import workload
 
 NAMESPACE = Ref("source", "Namespace", "", "media")
 LABEL = r"metadata.labels.portkey-migrate\.io/fence-films"
@@ -37,25 +34,9 @@ def test_rollback_opens_a_fence_whose_label_was_removed_before_the_downtime():
     assert undo.after == {LABEL: "open"}
 
 
-def test_quota_of_an_earlier_release_is_not_closed_over_another_workload():
-    prepared = context(inventory=AppInventory((), (Member("Deployment", "films", 1, "media"),), (), (), "", ""))
-    prepared.systems["source"].put(workload("Deployment/media/films"))
-    assert fence_blocks_only_its_app(prepared).verdict == "ok"
-    prepared.systems["source"].put(workload("Deployment/media/music"))
-    assert fence_blocks_only_its_app(prepared.refresh()).verdict == "block"
-
-
-@pytest.mark.parametrize(("proxy", "closed"), [("pm-proxy-films", "pm-closed-films"), ("pm-proxy", "pm-closed")])
-def test_runbook_closes_a_route_with_the_service_of_its_own_move(proxy, closed):
-    place, route = ("IngressRoute", "media", "films"), Ref("source", "IngressRoute", "media", "films")
-    before, after = ({"spec.routes": [{"services": [{"name": name, "port": 80}]}]} for name in ("films", proxy))
-    change = TraefikCloseRoute(*place).manual_change({TraefikRoute(*place).name: Change(route, before, after)})
-    assert change.after == {"spec.routes": [{"services": [{"name": closed, "port": 80}]}]}
-
-
 def test_every_app_gets_a_name_of_its_own_that_a_service_can_have():
     apps = ["films", "films.v2", "films-v2", "films--v2", "Films", "x" * 70, "x" * 71, "_"]
-    names = [of_app(CLOSED, own_name(app)) for app in apps]
+    names = [of_app("pm-closed", own_name(app)) for app in apps]
     assert names[0] == "pm-closed-films"
     assert len(set(names)) == len(apps)
     assert [name for name in names if len(name) > 63 or not re.fullmatch(r"[a-z]+(-[a-z0-9]+)+", name)] == []

@@ -11,7 +11,7 @@ from tests.support.inventories import make_inventory
 
 @pytest.mark.parametrize(
     ("steps_for", "kind", "fields"),
-    [(recipe.create_claims, "claim", {}), (recipe.prepare_source, "folder-claim", {"way": "copy", "folder": "/var/media"})],
+    [(recipe.create_claims, "claim", {"way": "remount"}), (recipe.prepare_source, "folder-claim", {"way": "copy", "folder": "/var/media"})],
 )
 def test_claims_follow_their_volumes_in_one_batch(steps_for, kind, fields):
     volumes = tuple(Volume("player", name, name, "1Gi", "", **fields) for name in ("films", "music"))

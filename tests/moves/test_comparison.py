@@ -13,9 +13,10 @@ from portkey_migrate.commands.session import finish
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import App, AppInventory, Member, Ref, Volume
+from portkey_migrate.core.model import App, Member, Ref, Volume
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.model.ways import COPY, REMOUNT
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.rows import NewRow, Row, Subject
@@ -26,6 +27,7 @@ from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
 from tests.support.fake_clock import FakeClock
 from tests.support.fake_cluster import all_objects
+from tests.support.inventories import inventory_with
 from tests.support.journals import EMPTY_PLAN
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
@@ -78,8 +80,8 @@ class Home:
 
     def context(self, *_):
         systems, app = {"source": self.k3s, "target": self.talos}, App("shop", "copy", (), 60.0, 0.0)
-        inventory = AppInventory(
-            (), (Member("Deployment", "shop", self.replicas, "shop"),), (), (), "", "", volumes=(Volume("shop", "data", "pv", "1Gi", ""),)
+        inventory = inventory_with(
+            Member("Deployment", "shop", self.replicas, "shop"), volumes=(Volume("shop", "data", "pv", "1Gi", "", way=REMOUNT),)
         )
         inventory = replace(inventory, **self.inventory_changes)
         return Context(
@@ -306,7 +308,7 @@ def test_time_zone_that_the_move_has_added_is_no_differing_field(home):
 
 
 def test_claim_in_place_of_a_folder_is_no_differing_field_and_the_remedy_works(home):
-    home.inventory_changes = {"volumes": (Volume("shop", "data", "pv", "1Gi", "", folder="/srv/shop"),)}
+    home.inventory_changes = {"volumes": (Volume("shop", "data", "pv", "1Gi", "", way=COPY, folder="/srv/shop"),)}
     home.k3s.pods["volumes"] = [{"name": "data", "hostPath": {"path": "/srv/shop"}}]
     home.move().talos.container["args"] = ["--new"]
     assert home.found() == {NEW_ARGUMENTS: "asked"}
@@ -315,7 +317,7 @@ def test_claim_in_place_of_a_folder_is_no_differing_field_and_the_remedy_works(h
 
 
 def test_folder_that_is_mounted_again_on_talos_is_a_differing_field(home):
-    home.inventory_changes = {"volumes": (Volume("shop", "data", "pv", "1Gi", "", folder="/srv/shop"),)}
+    home.inventory_changes = {"volumes": (Volume("shop", "data", "pv", "1Gi", "", way=COPY, folder="/srv/shop"),)}
     home.k3s.pods["volumes"] = [{"name": "data", "hostPath": {"path": "/srv/shop"}}]
     home.move().talos.pods["volumes"] = [{"name": "data", "hostPath": {"path": "/var/shop"}}]
     assert "differ in volumes" in str(home.found())

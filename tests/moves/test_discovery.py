@@ -15,10 +15,12 @@ DEPLOYMENT, INGRESS, SERVICE = ("Deployment", "speedtest", "speedtest"), ("Ingre
 
 
 def _as_recorded_by_hand(inventory: AppInventory) -> AppInventory:
-    assert (inventory.has_relays, [relay.name for relay in inventory.relays]) == (True, ["speedtest"])
+    assert [relay.name for relay in inventory.relays] == ["speedtest"]
+    assert set(inventory.owned) == {*INVENTORY.owned, "EndpointSlice/speedtest/speedtest-x1"}
     assert inventory.platforms == {"source": {}, "target": {}}
     hosts = tuple(replace(host, source_address="", target_address="") for host in inventory.hosts)
-    return replace(inventory, owned=(), versions=(), platforms={}, hosts=hosts, traffic=INVENTORY.traffic, relays=INVENTORY.relays)
+    fenced = replace(inventory, own_name=INVENTORY.own_name, fences=INVENTORY.fences)  # as `with_fences` does
+    return replace(fenced, owned=INVENTORY.owned, versions=(), platforms={}, hosts=hosts, relays=INVENTORY.relays)
 
 
 def test_inventory_is_read_from_the_source(clusters: Clusters) -> None:

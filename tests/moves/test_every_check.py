@@ -17,7 +17,6 @@ from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.moves.registry import CHECKS, applicable_checks, check_by_id
 from portkey_migrate.moves.state_machines.app import PREPARATION
 from portkey_migrate.moves.subjects.entry_checks import run_checks
-from portkey_migrate.traffic.earlier_releases.names import key_path, key_url
 from tests.support.speedtest import APP, INVENTORY, KEY, Clusters, closed_quota, endpoints, external_dns, make_object, node, pod
 
 if TYPE_CHECKING:
@@ -75,6 +74,10 @@ def _reply(path: str, reply: HttpReply) -> Fault:
     return lambda c: c.pages.update({path: reply})
 
 
+def _reply_at(address: str, reply: HttpReply) -> Fault:
+    return lambda c: c.replies_at.update({address: reply})
+
+
 def _out_of_sync(c: Clusters) -> None:
     c.target.objects[APPLICATION]["status"] = {
         "sync": {"status": "OutOfSync"},
@@ -101,10 +104,6 @@ def _failing_pod(c: Clusters) -> None:
     c.source.proxied = 500
 
 
-def _other_certificate(c: Clusters) -> None:
-    c.target.objects["Secret", "speedtest", "speedtest-tls"]["data"]["tls.crt"] = "hmac:other"
-
-
 def _deletes_names(c: Clusters) -> None:
     """The app is an external-dns, and its old cluster has a host that the new one does not have."""
     app = c.source.objects["Deployment", "speedtest", "speedtest"]
@@ -114,6 +113,7 @@ def _deletes_names(c: Clusters) -> None:
 
 
 BAD_GATEWAY = HttpReply(502, {}, b"", "cert")
+NOT_FOUND = HttpReply(404, {}, b"", "cert")
 FAULTS: list[tuple[str, Fault]] = [
     ("app-is-as-planned", lambda c: c.source.objects.pop(("Deployment", "speedtest", "speedtest"))),
     ("app-keeps-no-data", _has_volume),
@@ -133,18 +133,18 @@ FAULTS: list[tuple[str, Fault]] = [
     ("no-drift-before-release", _out_of_sync),
     ("no-drift-before-release", _unknown_sync_status),
     ("permissions-suffice", lambda c: c.target.denied.add(("patch", "Deployment/scale"))),
-    ("app-answers-on-target", _reply("/.portkey-migrate/", BAD_GATEWAY)),
     ("secrets-are-equal", lambda c: c.target.objects["Secret", "speedtest", "keys"]["data"].update({"token": "hmac:x"})),
     ("secrets-are-there", _remove("source", "Secret", "keys")),
-    ("source-answers-publicly", _reply(key_path(KEY), HttpReply(307, {"location": key_url(KEY)}, b"", "cert"))),
-    ("source-answers-publicly", _reply(key_path(KEY), HttpReply(0, {}, b"", "", "reset"))),
     ("source-answers-publicly", _reply("/", BAD_GATEWAY)),
     ("app-answers-on-new-address", _reply("/", BAD_GATEWAY)),
     ("hosts-answer-before-the-move", _reply("/", BAD_GATEWAY)),
-    ("app-answers-publicly", _reply(key_path(KEY), HttpReply(404, {}, b"", "cert"))),
-    ("app-answers-publicly", _reply(key_path(KEY), HttpReply(307, {"location": key_url("pm-1a2b-9")}, b"", "cert"))),
-    ("app-answers-publicly", _reply("/", BAD_GATEWAY)),
-    ("app-answers-publicly", _remove("target", "Ingress", "pm-probe")),
+    ("app-answers-on-target", _reply_at(INVENTORY.target_address, BAD_GATEWAY)),
+    ("app-answers-on-target", lambda c: setattr(c.target, "proxied", 500)),
+    ("app-answers-publicly", _reply_at(INVENTORY.source_address, BAD_GATEWAY)),
+    ("app-answers-publicly", _reply_at(INVENTORY.target_address, NOT_FOUND)),
+    ("source-answers-publicly", _reply_at(INVENTORY.source_address, HttpReply(0, {}, b"", "", "reset"))),
+    ("target-ingress-answers", _reply_at(INVENTORY.target_address, HttpReply(503, {}, b"", "cert"))),
+    ("target-ingress-answers", _reply_at(INVENTORY.target_address, NOT_FOUND)),
     ("source-answers", _failing_pod),
     ("source-answers", _add("source", endpoints("speedtest", ready=False))),
     ("source-answers", _remove("source", "EndpointSlice", "speedtest-x1")),
@@ -152,9 +152,6 @@ FAULTS: list[tuple[str, Fault]] = [
     ("app-runs-on-source", _add("source", pod("speedtest-1", ready=False))),
     ("app-runs-on-target", _add("target", pod("speedtest-1", ready=False))),
     ("source-is-serving", _add("source", pod("speedtest-1", ready=False))),
-    ("target-ingress-answers", _reply("/.portkey-migrate" + key_path(KEY), HttpReply(503, {}, b"", "cert"))),
-    ("target-ingress-answers", _other_certificate),
-    ("target-ingress-answers", _remove("target", "Ingress", "pm-probe")),
     ("target-gitops-is-paused", _enabled_sync("target")),
     ("target-gitops-is-paused", _remove("target", "Application", "speedtest", "argocd")),
     ("target-nodes-are-ready", _add("target", node("metal3", "Unknown"))),
@@ -167,10 +164,10 @@ FAULTS: list[tuple[str, Fault]] = [
 
 def prepare_clusters(clusters: Clusters, id_: str) -> Clusters:
     """Adjust the clusters to the moment at which this check runs."""
-    if id_ == "source-answers-publicly":
-        del clusters.pages[key_path(KEY)]
-    if id_ == "app-runs-on-target":
-        clusters.target.put(clusters.source.objects["Deployment", "speedtest", "speedtest"], pod("speedtest-1"))
+    if id_ in ("target-ingress-answers", "app-answers-on-target", "app-answers-publicly", "source-answers-publicly"):
+        check_by_id("hosts-answer-before-the-move").run(clusters.context())  # records what they compare with
+    if id_ in ("app-runs-on-target", "app-answers-on-target"):
+        clusters.target.put(*(clusters.source.objects[kind, "speedtest", "speedtest"] for kind in ("Deployment", "Service")), pod("speedtest-1"))
     if id_ == "namespace-is-empty":
         for key in [key for key in clusters.target.objects if key[1] == "speedtest"]:
             del clusters.target.objects[key]
@@ -297,7 +294,7 @@ def test_difference_caused_by_the_move_is_not_drift(clusters: Clusters) -> None:
 def test_ingress_without_tls_needs_no_secret(clusters: Clusters) -> None:
     clusters.inventory = replace(INVENTORY, hosts=(replace(INVENTORY.hosts[0], tls_secret=""),))
     assert check_by_id("tls-secret-is-there").run(clusters.context()).verdict == "ok"
-    assert check_by_id("target-ingress-answers").run(clusters.context()).verdict == "ok"
+    assert check_by_id("target-ingress-answers").run(prepare_clusters(clusters, "target-ingress-answers").context()).verdict == "ok"
 
 
 @pytest.mark.parametrize(("gitops", "passes"), [("argocd", False), ("none", True)])
@@ -308,17 +305,16 @@ def test_rollback_needs_an_application_only_with_argocd(clusters: Clusters, gito
 
 
 def test_rollback_needs_the_address_of_the_users(clusters: Clusters) -> None:
-    """While Talos has it, K3s would start an app that nobody reaches."""
+    """While Talos has it and is off, K3s would start an app that nobody reaches. A Talos that runs leads the users back."""
     context = clusters.context()
     task: Any = SimpleNamespace(method=MOVE_INGRESS_ADDRESS)
     context.plan = cast("Plan", SimpleNamespace(tasks={"move-address": task}, source=Cluster("k3s"), target=Cluster("talos")))
-    assert check_by_id("rollback-is-possible").run(context).passes
+    without_talos = replace(context, identity={})
+    assert check_by_id("rollback-is-possible").run(without_talos).passes
     context.migration.reached = lambda subject, state: (subject, state) == ("task/move-address", "done")
-    result = check_by_id("rollback-is-possible").run(context)
+    result = check_by_id("rollback-is-possible").run(without_talos)
     assert (result.verdict, result.fix) == ("block", "migrate rollback task move-address")
-    context.inventory = replace(context.inventory, traffic="relays")  # then only while Talos is off
     assert check_by_id("rollback-is-possible").run(context).passes
-    assert not check_by_id("rollback-is-possible").run(replace(context, identity={})).passes
 
 
 def test_each_external_dns_of_a_cluster_is_an_owner(clusters: Clusters) -> None:

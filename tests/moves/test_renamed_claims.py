@@ -5,14 +5,16 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.core.cluster.names import ARGOCD
-from portkey_migrate.core.model import AppInventory, Member, Volume
+from portkey_migrate.core.model import Member, Volume
+from portkey_migrate.core.model.ways import REMOUNT
 from portkey_migrate.moves.rollback import obstacles
 from portkey_migrate.moves.rollback.renamed_claims import renamed_claims
 from tests.support.accepting import accepting
+from tests.support.inventories import inventory_with
 from tests.support.manifests import claim, manifest, workload
 from tests.support.two_clusters import TwoClusters
 
-INVENTORY = AppInventory((), (Member("Deployment", "wiki", 1, "wiki"),), (), (), "", "", volumes=(Volume("wiki", "data", "wiki-data", "1Gi", ""),))
+INVENTORY = inventory_with(Member("Deployment", "wiki", 1, "wiki"), volumes=(Volume("wiki", "data", "wiki-data", "1Gi", "", way=REMOUNT),))
 FLUX = ("Kustomization/flux-system/apps",)
 
 

@@ -3,6 +3,7 @@
 from typing import Any
 
 from portkey_migrate.core.model import App, Change, Cluster, Phase, PhaseItem, Plan, Ref, Task
+from portkey_migrate.core.model.trials import RUN
 
 STATES = ("planned", "prepared", "started", "routed", "protected", "committed", "reclaimed")
 CHANGE = Change(Ref("source", "Deployment", "a", "a"), {"spec.replicas": 1}, {"spec.replicas": 0})
@@ -35,7 +36,7 @@ def plan_of(*apps: str, **more: Any) -> Plan:
         "source": Cluster("k3s"),
         "target": Cluster("talos"),
         "nodes": {},
-        "apps": {name: App(name, "stateless", (name,), outage=60.0, soak=0.0) for name in apps},
+        "apps": {name: App(name, "stateless", (name,), outage=60.0, soak=0.0, trial=RUN) for name in apps},
         "tasks": {"agree": Task("agree", "ask")},
         "phases": (Phase("1-first", "the apps move", ((PhaseItem("task/agree", "done"),), *items)),),
         "at_once": {},

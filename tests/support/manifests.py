@@ -3,6 +3,7 @@
 from portkey_migrate.core.model import App, Cluster, Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
+from portkey_migrate.core.model.trials import RUN
 from portkey_migrate.inspection.assignment.assignment import assign, propose
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
 
@@ -80,7 +81,9 @@ def of_kustomization(name):
 
 def plan(apps, *, gitops="none", leave_behind=None):
     """`apps`: the fields of each app, by its name."""
-    entries = {name: App(**{"name": name, "method": "copy", "members": (), "outage": 0, "soak": 0, **fields}) for name, fields in apps.items()}
+    entries = {
+        name: App(**{"name": name, "method": "copy", "members": (), "outage": 0, "soak": 0, "trial": RUN, **fields}) for name, fields in apps.items()
+    }
     return Plan(
         name="home",
         timezone="UTC",

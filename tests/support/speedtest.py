@@ -13,15 +13,15 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun, PlannedCall
 from portkey_migrate.core.model import App, AppInventory, Change, Ref
 from portkey_migrate.core.model.kind_names import group_and_kind
+from portkey_migrate.core.model.trials import RUN
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.moves.inventory import read_inventory
-from portkey_migrate.traffic.earlier_releases.names import key_path, key_url
 from tests.support.fake_clock import FakeClock, clock_of_checks
 from tests.support.fake_cluster import FakeCluster
 from tests.support.inventories import make_inventory
 from tests.support.journals import EMPTY_PLAN
 
-APP = App("speedtest", "stateless", ("speedtest",), 300.0, 0.0)
+APP = App("speedtest", "stateless", ("speedtest",), 300.0, 0.0, trial=RUN)
 INVENTORY = make_inventory(
     "speedtest", host="speedtest.example.org", tls_secret="speedtest-tls", secrets=("keys",), addresses=("192.168.0.224", "192.168.0.160")
 )
@@ -123,11 +123,12 @@ def closed_quota(**used: str) -> dict[str, Any]:
 
 @dataclass
 class Clusters:
-    """Both clusters, the replies of the source's address, and the state of the move. `context()` returns a new view of them."""
+    """Both clusters, the replies of their addresses, and the state of the move. `context()` returns a new view of them."""
 
     source: Cluster
     target: Cluster
     pages: dict[str, HttpReply] = field(default_factory=dict)
+    replies_at: dict[str, HttpReply] = field(default_factory=dict)  # by address: what it answers in place of each page
     clock: FakeClock = field(default_factory=clock_of_checks)
     identity: dict[str, tuple[str, str]] = field(default_factory=dict)
     changes: dict[str, Change] = field(default_factory=dict)
@@ -139,7 +140,7 @@ class Clusters:
 
     def fetch(self, address: str, host: str, path: str, _timeout: float, _port: int = 443, _headers=None) -> HttpReply:
         assert (address in (INVENTORY.source_address, INVENTORY.target_address), host) == (True, HOST)
-        return self.pages.get(path, HttpReply(404, {}, b"", "cert"))
+        return self.replies_at.get(address) or self.pages.get(path, HttpReply(404, {}, b"", "cert"))
 
     def context(self) -> Context:
         planned_calls = [
@@ -168,7 +169,7 @@ def _common_objects() -> list[dict[str, Any]]:
 
 @pytest.fixture
 def clusters() -> Clusters:
-    """The app is healthy, and the source's ingress can route it to the target."""
+    """The app is healthy, and answers at the addresses of both clusters."""
     source, target = Cluster("v1.33.6+k3s1"), Cluster("v1.35.0")
     new_clusters = Clusters(source, target, identity={"source": ("uid-s", "ca-s"), "target": ("uid-t", "ca-t")})
     template = {
@@ -199,8 +200,5 @@ def clusters() -> Clusters:
                 status={"sync": {"status": "Synced"}, "resources": []},
             )
         )
-    target.put(make_object("Ingress", "pm-probe", annotations={"portkey-migrate.io/made-by": KEY}, spec={}))
-    redirect = HttpReply(307, {"location": key_url(KEY)}, b"", "cert")
-    new_clusters.pages = {"/": HttpReply(200, {}, b"hello", "cert"), "/.portkey-migrate/": HttpReply(200, {}, b"hello", "cert")}
-    new_clusters.pages |= {"/.portkey-migrate" + key_path(KEY): redirect, key_path(KEY): redirect}
+    new_clusters.pages = {"/": HttpReply(200, {}, b"hello", "cert")}
     return new_clusters

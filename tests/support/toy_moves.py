@@ -11,6 +11,7 @@ import pytest
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import App, Cluster, Plan, Ref
 from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.model.trials import RUN
 from portkey_migrate.core.ports import Ports
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import kinds, methods, registry
@@ -22,7 +23,7 @@ from tests.support import toy_system
 from tests.support.fake_clock import FakeClock
 from tests.support.inventories import make_inventory
 
-APP = App("x", "toy", ("x",), outage=60.0, soak=0.0)
+APP = App("x", "toy", ("x",), outage=60.0, soak=0.0, trial=RUN)
 FOUND = make_inventory("x")
 PLAN = Plan("toy", "UTC", Cluster("k3s"), Cluster("talos"), {}, {"x": APP}, {}, (), {}, "h", "")
 OLD = Ref("source", "Thing", "", "old")
@@ -91,7 +92,8 @@ class Harness:
 
     def ports(self) -> Ports:
         unused: Any = None
-        return Ports(self.clock, unused, type("T", (), {"fetch": None})(), unused, Ids(), ConfirmingOperator())
+        transport: Any = SimpleNamespace(fetch=None, resolve=lambda _: (FOUND.source_address,))  # the name of the app leads to K3s
+        return Ports(self.clock, unused, transport, unused, Ids(), ConfirmingOperator())
 
     def values(self) -> dict[str, Any]:
         return {ref.name: object_.get("value") for ref, (object_, _, _) in sorted(self.toy.objects.items())}

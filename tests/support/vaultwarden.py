@@ -11,6 +11,7 @@ from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Change, Observation, Ref
+from portkey_migrate.core.model.trials import RUN
 from portkey_migrate.core.ports import HttpReply
 from tests.support.fake_clock import FakeClock, clock_of_checks
 from tests.support.fake_cluster import FakeCluster
@@ -26,7 +27,7 @@ INVENTORY = make_inventory(
     NAME, VOLUME, host="vaultwarden.example.org", path="/alive", port=8080, tls_secret="vaultwarden-tls", backup=True,
     addresses=("192.168.0.224", "192.168.0.160"),
 )  # fmt: skip
-APP = App(NAME, "handover", (NAME,), 180.0, 604800.0, "/alive")
+APP = App(NAME, "handover", (NAME,), 180.0, 604800.0, "/alive", trial=RUN)
 WRITER = "192.168.0.11:0/4711"
 NOW = datetime(2026, 1, 10, 13, 30, tzinfo=UTC)
 

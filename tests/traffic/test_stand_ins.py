@@ -10,9 +10,9 @@ from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY, NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import App, CalledService, Change, Cluster, Member, Observation, Plan, Volume, unflatten
+from portkey_migrate.core.model import App, Change, Cluster, Member, Observation, Plan, Volume, unflatten
 from portkey_migrate.core.model.plan import Selector
-from portkey_migrate.core.model.relays import ACTIVE, BY_RELAYS
+from portkey_migrate.core.model.relays import ACTIVE
 from portkey_migrate.inspection.assignment.objects import read_cluster
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.network_policies import digest_of_rules
@@ -21,7 +21,6 @@ from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic.cilium_policies import FROM_THE_ENTRANCE
-from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
 from portkey_migrate.traffic.refresh.discovery import changed_policies, of_begun_app
 from portkey_migrate.traffic.relays.beside_apps import ExcludeRelays, RestoreBudget
 from portkey_migrate.traffic.relays.objects import relay_replica_set, to_service
@@ -58,7 +57,6 @@ def namespace(name, **labels):
 def home(clusters):
     """The app speedtest moves, and shop is planned."""
     clusters.source.put(workload(), service())
-    clusters.inventory = replace(INVENTORY, traffic=BY_RELAYS)
     return clusters
 
 
@@ -215,29 +213,13 @@ def test_policy_of_cilium_that_would_cut_off_the_users_is_refused(home, spec, is
     assert (result.passes, "- app/shop:policy-peers:shop/guard" in result.fix) == (not is_refused, is_refused)
 
 
-def test_app_that_an_earlier_release_has_prepared_is_named(home):
-    let_speedtest_name_shop(home)
-    context = context_of(home)
-    context.migration.reached, context.migration.recorded = lambda subject, state: (subject, state) == ("app/shop", "prepared"), lambda _: INVENTORY
-    assert "(an earlier release prepared it" in check_by_id("callers-still-reach-the-app").run(context).message
-
-
-def test_way_of_an_earlier_release_to_the_app_is_found(home):
-    called, context = CalledService("shop", "shop", {"": 80}, ()), context_of(home, "shop")
-    context.migration.reached, context.migration.recorded = (
-        lambda subject, _: subject == "app/speedtest",
-        lambda _: replace(INVENTORY, calls=(called,)),
-    )
-    assert called_by_earlier_moves(replace(INVENTORY, owned=("Service/shop/shop",)), context) == (called,)
-
-
 def test_relays_have_to_fit_on_the_nodes(home):
     def verdict(pods):
         for name in ("metal2", "metal3"):
             home.target.objects["Node", "", name]["status"]["allocatable"] = {"pods": str(pods)}
         return check_by_id("relays-fit").run(context_of(home)).verdict
 
-    assert (verdict(2), verdict(1)) == ("ok", "block")  # the entrance, the app, and the relay of shop
+    assert (verdict(3), verdict(2)) == ("ok", "block")  # two Pods of the entrance, the app, two of its relay, and the relay of shop
 
 
 def test_app_waits_for_the_relays_of_the_others(home):

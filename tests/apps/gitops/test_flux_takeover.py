@@ -17,20 +17,19 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import AppInventory, Observation, Task, unflatten
+from portkey_migrate.core.model import Observation, Task, unflatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.kube.secret import resource_digest
 from tests.support.flux_homes import flux_home, kustomization
+from tests.support.inventories import inventory_with
 from tests.support.manifests import manifest, of_kustomization, plan, proposed, workload
 
 NOTES, SETTINGS = ObjectKey.parse("Kustomization/flux-system/notes"), ObjectKey.parse("ConfigMap/flux-system/settings")
 ROOT = ObjectKey.parse("Kustomization/flux-system/talos-root")
 WITH_FLUX = {"source": {"gitops": "flux"}, "target": {"gitops": "flux"}}
-INVENTORY = AppInventory(
-    (), (), (), (), "", "", platforms=WITH_FLUX, deployed_by=(str(NOTES),), objects=(str(NOTES),), owned=("Deployment/notes/notes",)
-)
+INVENTORY = inventory_with(platforms=WITH_FLUX, deployed_by=(str(NOTES),), objects=(str(NOTES),), owned=("Deployment/notes/notes",))
 
 
 def system_with(objects):

@@ -11,11 +11,12 @@ from portkey_migrate.apps.secrets.discovery import required_secrets
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import App, AppInventory, Member, Observation, Volume
+from portkey_migrate.core.model import App, Member, Observation, Volume
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from tests.support.fake_cluster import all_objects
+from tests.support.inventories import inventory_with
 from tests.support.journals import EMPTY_PLAN
 
 APP = App("shop", "copy", (), 60.0, 0.0)
@@ -53,7 +54,7 @@ def changes_after(change, **recorded):
     source, target = Cluster(), Cluster()
     context = context_of(source, target)
     owned = tuple(map(str, read_assignment(context, APP).apps["shop"].owned))
-    inventory = AppInventory((), (Member("Deployment", "shop", 1, "shop"),), (), (), "", "", owned=owned)
+    inventory = inventory_with(Member("Deployment", "shop", 1, "shop"), owned=owned)
     context.inventory = replace(with_arrival(inventory, read_assignment(context, APP).objects), **recorded)
     change(source.objects, target.objects)
     return changes_since_prepared(context.refresh())

@@ -1,8 +1,11 @@
 """An inner folder becomes a `subPath` of the claim that has the outer one."""
 
+from dataclasses import replace
+
 from portkey_migrate.apps.pods.folder_mounts import mounts_of_claims
 from portkey_migrate.core.items import Check, Question
 from portkey_migrate.core.model import Volume, unflatten
+from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.data.recipe import before_resume
 from tests.support.inventories import make_inventory
 
@@ -24,5 +27,7 @@ def test_pod_without_the_outer_folder_names_the_claim_once():
 
 
 def test_question_about_git_names_each_sub_path():
-    (question,) = (item for item in before_resume(INVENTORY, [Check("resumed")]) if isinstance(item, Question))
+    """It is asked where Talos has no policy that keeps the folders out."""
+    without_policy = replace(INVENTORY, fences={"source": BY_QUOTA, "target": BY_QUOTA})
+    (question,) = (item for item in before_resume(without_policy, [Check("resumed")]) if isinstance(item, Question))
     assert "its subPath a/b in place of /pool/a/b, its subPath c in place of /pool/c" in repr(question)

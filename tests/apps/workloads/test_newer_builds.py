@@ -16,11 +16,13 @@ from portkey_migrate.apps.workloads.newer_builds import (
     what_stays,
 )
 from portkey_migrate.core.cluster.local_images import local_template, own_template, replacements
-from portkey_migrate.core.model import AppInventory, Change, Member, Volume
+from portkey_migrate.core.model import Change, Member, Volume
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import ok, warn
+from portkey_migrate.core.model.ways import REMOUNT
 from tests.support.accepting import accepting
 from tests.support.fake_clock import FakeClock
+from tests.support.inventories import inventory_with
 from tests.support.manifests import manifest, workload
 from tests.support.two_clusters import TwoClusters
 
@@ -45,10 +47,8 @@ def moved(on_k3s=TAG, in_pod=TAG, runs=NEW, policy="IfNotPresent", deployed_by=(
     clusters = TwoClusters([owner, *nodes, *others], [])
     status = {"containerStatuses": [{"name": "main", "imageID": f"wiki@{runs}"}]}
     clusters.systems[side].put(manifest("Pod/wiki/wiki-0", pods_with(in_pod), owner=owner, status=status))
-    volumes = (Volume("wiki", "data", "pvc-1", "1Gi", ""),)
-    inventory = AppInventory(
-        (), (Member(KEY.kind, "wiki", 1, "wiki", tagged_images=(TAG,)),), (), (), "", "", volumes=volumes, deployed_by=deployed_by
-    )
+    volumes = (Volume("wiki", "data", "pvc-1", "1Gi", "", way=REMOUNT),)
+    inventory = inventory_with(Member(KEY.kind, "wiki", 1, "wiki", tagged_images=(TAG,)), volumes=volumes, deployed_by=deployed_by)
     results = {"starts-need-no-registry": ok(digests={str(KEY): {TAG: OLD}}, nodes_with_images={str(KEY): ["ran-it"]})}
     return replace(clusters.context(inventory), identity=clusters.systems, results=results, migration=SimpleNamespace(reached=lambda *_: True))
 

@@ -3,8 +3,9 @@
 import pytest
 
 from portkey_migrate.apps.workloads.next_pods import obstacles_to_restart
-from portkey_migrate.core.model import AppInventory, Member
+from portkey_migrate.core.model import Member
 from portkey_migrate.moves.registry import check_by_id
+from tests.support.inventories import inventory_with
 from tests.support.manifests import manifest, workload
 from tests.support.two_clusters import TwoClusters
 
@@ -23,7 +24,7 @@ def result_for(kind="Deployment", *objects, status=None, spec=None, container=No
     clusters = TwoClusters([app, owner, pod, manifest("Node//attic", node, status=READY), *objects], [])
     clusters.systems["source"].dry_run_pod = lambda spec, **_: {"status": 403, "message": refusal, "spec": {} if refusal else spec}
     member = Member(kind, "wiki", 1, "wiki", {"spec.template.spec.nodeSelector.x": None})
-    context = clusters.context(AppInventory(("wiki",), (member,), (), (), "", ""))
+    context = clusters.context(inventory_with(member, applications=("wiki",)))
     context.migration.reached = lambda _, state: state == "prepared"
     return check_by_id("workloads-can-start-again").run(context)
 

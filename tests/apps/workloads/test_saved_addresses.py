@@ -5,7 +5,8 @@ import subprocess
 import pytest
 
 from portkey_migrate.apps.workloads import saved_addresses
-from portkey_migrate.core.model import AppInventory, Member
+from portkey_migrate.core.model import Member
+from tests.support.inventories import inventory_with
 from tests.support.manifests import workload
 from tests.support.two_clusters import TwoClusters
 
@@ -28,7 +29,7 @@ def test_only_the_address_of_another_pod_outside_a_log_is_a_finding(tmp_path, mo
     pods[0]["spec"]["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "."}]
     in_container = lambda _context, _pod, _name, *words: subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)  # noqa: E731 (a double)
     monkeypatch.setattr(saved_addresses, "run_in", in_container)
-    context = TwoClusters([redis, *pods], []).context(AppInventory(("wiki",), (Member("StatefulSet", "redis", 3, "wiki"),), (), (), "", ""))
+    context = TwoClusters([redis, *pods], []).context(inventory_with(Member("StatefulSet", "redis", 3, "wiki"), applications=("wiki",)))
 
     found = [(result.verdict, file in result.message, result.fixes[-1].to_copy) for result in saved_addresses.saved_addresses(context)]
 

@@ -106,7 +106,7 @@ def _routing(*, sent: float | None) -> Move:
         _row(7, 1, "pause-sync:source/speedtest", done=64, sent=65),
         _row(7, 2, "gitops-stays-paused", done=60),
         _row(7, 3, "confirm", done=49),
-        _row(7, 4, "route:source/speedtest", sent=sent, reply=""),
+        _row(7, 4, "activate-relay:source/speedtest/speedtest", sent=sent, reply=""),
         _row(7, 5, "app-answers-publicly"),
     )
     return Move(_move(7, "app/speedtest", "started", "routed", begun=_ago(66), who="anna"), rows)
@@ -185,7 +185,7 @@ def _down() -> Snapshot:
 
 
 def _parked() -> Snapshot:
-    rows = (_row(7, 1, "route:source/speedtest", done=50, sent=51), _row(7, 2, "app-answers-publicly"))
+    rows = (_row(7, 1, "activate-relay:source/speedtest/speedtest", done=50, sent=51), _row(7, 2, "app-answers-publicly"))
     move = Move(
         _move(7, "app/speedtest", "started", "routed", begun=_ago(66), outcome="parked", error="app-answers-publicly: GET / 502 for 60s", who="anna"),
         rows,

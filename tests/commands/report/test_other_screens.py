@@ -16,6 +16,7 @@ from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.commands.report.status.history import History
+from portkey_migrate.core.cluster.names import fence_label
 from portkey_migrate.core.errors import Holder, Locked, NotVerified, PlanInvalid, RolledBack
 from portkey_migrate.core.hints import Fix, HowToAccept
 from portkey_migrate.core.model import API_VERSION
@@ -40,16 +41,17 @@ def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int, output
     method = methods.METHODS[APP.method]
     clusters.inventory = replace(INVENTORY, platforms={side: {"gitops": "argocd", "ingress": "ingress-nginx"} for side in ("source", "target")})
     clusters.source.objects["Application", "argocd", "speedtest"]["spec"]["syncPolicy"] = {"automated": {"selfHeal": True}}
-    clusters.target.put(
-        make_object("Deployment", "speedtest", spec={"replicas": 0}), make_object("ResourceQuota", "pm-fence", spec={"hard": {"pods": "0"}})
-    )
+    namespace = make_object("Namespace", "speedtest", "")
+    namespace["metadata"]["labels"] = {fence_label(INVENTORY.own_name): "closed"}
+    clusters.target.put(make_object("Deployment", "speedtest", spec={"replicas": 0}), namespace)
     subjects: Any = SimpleNamespace(
         find=lambda _: Subject("app", APP.name, "prepared", 0, ""),
         method=lambda _: method,
         lifecycle=lambda _: kinds.lifecycle_of(method, APP),
         entry=lambda _: APP,
+        strategy=lambda _: APP.strategy,
         context=lambda _: clusters.context(),
-        journal=SimpleNamespace(check_records=lambda _: [], transitions=lambda _: [], latest_trials=dict),
+        journal=SimpleNamespace(check_records=lambda _: [], transitions=lambda _: [], latest_trials=dict, world="real"),
         plan=SimpleNamespace(hash="0" * 64, connection_wait=30.0, entry=lambda _: APP),
     )
     page = PlanPreview(preview(subjects, "app/speedtest"))

@@ -27,7 +27,7 @@ from portkey_migrate.moves.questions.questions import fill_in
 from portkey_migrate.moves.recorded.stored_items import effect_of
 from portkey_migrate.moves.trial.steps import JudgeTrial
 from tests.commands.report.golden_files import check_golden
-from tests.support.inventories import make_image, make_inventory, with_relay
+from tests.support.inventories import make_image, make_inventory
 from tests.support.lab_operator import REPO
 
 __all__ = ["flux"]  # it defines steps
@@ -50,7 +50,7 @@ def large_app(method):
     """It has several of all that an app can have, and a name of the usual length."""
     copied = [Volume("vaultwarden", f"data-{n}", f"pvc-{n}", "1Gi", "local-path", way=COPY) for n in range(5)]
     volumes = {"copy": copied, "handover": [make_image("vaultwarden", "csi-vol-1")], "stateless": []}[method]
-    inventory = with_relay(make_inventory("vaultwarden", *volumes, backup=bool(volumes)))
+    inventory = make_inventory("vaultwarden", *volumes, backup=bool(volumes))
     members = (*inventory.members, *(Member("Deployment", name, 1, "vaultwarden") for name in ("db", "cache", "worker")))
     databases = (Database("vaultwarden", "db", "postgres", "postgres"),) if volumes else ()
     return replace(inventory, members=members, databases=databases)

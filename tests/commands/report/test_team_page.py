@@ -85,7 +85,7 @@ def test_outage_of_today_is_shown_after_a_rollback(page_of: Callable[..., TeamPa
     """Users who noticed it look at the page afterwards."""
     page = page_of("rolled-back")
     assert (page.users.headline, [one.app for one in page.users.past], page.users.next[0].app) == ("No app is down", ["vaultwarden"], "vaultwarden")
-    assert page.past == ["vaultwarden was down from 14:02 to 14:04.", "The move of vaultwarden was undone, and it runs on K3s again."]
+    assert page.past == ["vaultwarden was down from 14:02 to 14:05.", "The move of vaultwarden was undone, and it runs on K3s again."]
     assert page_of("soak").past == ["vaultwarden was down at 14:02, for less than a minute."]
     assert page_of("rolled-back", later=timedelta(days=2)).past == []
 

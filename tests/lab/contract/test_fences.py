@@ -6,7 +6,9 @@ import pytest
 
 from portkey_migrate.apps import fence_policy
 from portkey_migrate.core.cluster.names import MADE_BY, WITHOUT_HELPER_PODS, fence_label, fence_policy_name
-from portkey_migrate.core.model import AppInventory, Member, Volume, unflatten
+from portkey_migrate.core.model import Member, Volume, unflatten
+from portkey_migrate.core.model.ways import REMOUNT
+from tests.support.inventories import inventory_with
 
 POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
 BINDINGS = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"
@@ -48,9 +50,9 @@ def inventory(namespace):
         Member("CronJob", "scan", 1, namespace),
         Member("StatefulSet", "db", 1, namespace),
     )
-    volumes = tuple(Volume(namespace, claim, "", "", "") for claim in ("config", "library"))
-    app = AppInventory((), members, (), (), "", "", volumes, owned=(f"Job/{namespace}/setup",))
-    return replace(app, own_name="films", common_claims=(f"{namespace}/library",))
+    volumes = tuple(Volume(namespace, claim, "", "", "", way=REMOUNT) for claim in ("config", "library"))
+    app = inventory_with(*members, name="films", volumes=volumes, owned=(f"Job/{namespace}/setup",))
+    return replace(app, common_claims=(f"{namespace}/library",))
 
 
 @pytest.fixture

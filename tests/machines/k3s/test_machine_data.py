@@ -9,6 +9,7 @@ from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Volume
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.core.model.ways import COPY, REMOUNT
 from portkey_migrate.core.plan.entries.migration import LeaveBehindEntry
 from portkey_migrate.moves.registry import check_by_id
 from tests.machines.k3s.three_servers import NODE, SERVERS, Home, pod, server
@@ -90,7 +91,8 @@ def run(context, check="node-disk-has-no-data"):
 
 
 def inventory(storage):
-    return replace(INVENTORY, volumes=(Volume("notes", "data", "pvc-1", "1Gi", ""),), platforms={"source": {"volumes": storage}})
+    way = COPY if storage == "local-path" else REMOUNT
+    return replace(INVENTORY, volumes=(Volume("notes", "data", "pvc-1", "1Gi", "", way=way),))
 
 
 LOST = {

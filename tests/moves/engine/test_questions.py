@@ -3,6 +3,7 @@
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from itertools import chain
 from types import SimpleNamespace
 from typing import Any
 
@@ -14,6 +15,7 @@ from portkey_migrate.core.items import Confirm
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Direction, Ref
 from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.steps import Step
 from portkey_migrate.data.volumes.ceph import RestorePoint
 from portkey_migrate.journal.expected_downtime import Downtime, Downtimes
 from portkey_migrate.journal.rows import Row, Subject, Transition
@@ -25,10 +27,10 @@ from portkey_migrate.moves.recorded.stored_items import to_data
 from portkey_migrate.moves.rollback.question import question_about_all, rollback_question
 from portkey_migrate.moves.state_machines.node import CONVERTED
 from portkey_migrate.moves.triggers.back import Rollback
-from portkey_migrate.traffic.earlier_releases.ingress_nginx import Route
 from tests.support.fake_clock import FakeClock
 from tests.support.inventories import make_image, make_inventory
 from tests.support.journals import EMPTY_PLAN
+from tests.support.vaultwarden import APP
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
 VOLUME = make_image("vaultwarden", "csi-vol-1")
@@ -133,7 +135,8 @@ def test_machine_is_rolled_back_only_after_a_confirmation(
 def _steps_since_the_snapshot() -> list[tuple[Transition, Row]]:
     step = RestorePoint("ceph-block", "csi-vol-1", "t0")
     snapshot = Row(3, 1, step.name, to_data(step), Change(Ref("ceph", "Snapshot", "ceph-block", "csi-vol-1@pm-8f2c-3-t0"), None, {"name": "x"}))
-    route = Row(4, 1, "route:source/vaultwarden", to_data(Route("vaultwarden", "vaultwarden")), attempt=1, sent_at=NOW)
+    (switchover,) = (item for item in chain(*METHODS["handover"].forward(APP, FOUND).values()) if isinstance(item, Step) and item.switchover)
+    route = Row(4, 1, switchover.name, to_data(switchover), attempt=1, sent_at=NOW)
     return [(_move(3, "forward", 0, reaches="transferred"), snapshot), (_move(4, "forward", 1, reaches="routed"), route)]
 
 

@@ -8,10 +8,11 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.model import AppInventory, Change, Member, Ref, Volume
+from portkey_migrate.core.model import Change, Member, Ref, Volume
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.copy.volume_copy.tree import FILLED, KEPT
 from portkey_migrate.moves.rollback.runbook_script import Script
+from tests.support.inventories import inventory_with
 
 pytestmark = pytest.mark.world("subprocess")
 #: `get KIND` prints the file of that name. $CUT names the stream that loses its end.
@@ -28,7 +29,7 @@ esac
 """
 COPY = CopyVolume("notes", "data", "target", "last")
 MEMBERS = (Member("Deployment", "web", 1, "notes"), Member("CronJob", "tidy", 0, "notes", pod_labels={"app": "notes", "task": "tidy"}))
-INVENTORY = AppInventory((), MEMBERS, (), (), "", "", volumes=(Volume("notes", "data", "pv", "1Gi", "local-path", way="copy"),))
+INVENTORY = inventory_with(*MEMBERS, volumes=(Volume("notes", "data", "pv", "1Gi", "local-path", way="copy"),))
 FILLING = Change(Ref("copies", "Pass", "notes", "data"), None, {MADE_BY_FIELD: "pm-1"}, {"request": {}})
 SCRIPT = Script("rollback.sh", INVENTORY, [COPY], {"copy-last:source/data": FILLING})
 KEPT_FILE = f"{KEPT}-1.tar"

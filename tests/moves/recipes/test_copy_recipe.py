@@ -8,11 +8,10 @@ from portkey_migrate.core.model import App, AppInventory, Change, Ref
 from portkey_migrate.core.recipes import applicable
 from portkey_migrate.core.steps import Step
 from portkey_migrate.moves.methods import METHODS
-from tests.support.inventories import with_relay
 from tests.support.vaultwarden import APP, INVENTORY, VOLUME
 
 METHOD = METHODS["copy"]
-COPIED = replace(with_relay(INVENTORY), backups=(), volumes=(replace(VOLUME, pool="", image="", way="copy"),))
+COPIED = replace(INVENTORY, backups=(), volumes=(replace(VOLUME, pool="", image="", way="copy"),))
 
 
 def rollback_after(last: str, inventory: AppInventory = COPIED, app: App = APP) -> list[str]:

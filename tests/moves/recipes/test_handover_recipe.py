@@ -13,10 +13,9 @@ from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.recorded.stored_items import from_data, to_data
 from portkey_migrate.moves.registry import CHECKS
 from tests.support import vaultwarden
-from tests.support.inventories import with_relay
 from tests.support.vaultwarden import APP
 
-INVENTORY = with_relay(vaultwarden.INVENTORY)
+INVENTORY = vaultwarden.INVENTORY
 METHOD = METHODS["handover"]
 FORWARD = {state: list(items) for state, items in METHOD.forward(APP, INVENTORY).items()}
 BACK = {state: list(items) for state, items in METHOD.back(APP, INVENTORY).items()}
@@ -55,13 +54,13 @@ def test_each_step_after_prepared_is_undone_or_kept() -> None:
 
 
 def test_rollback_to_planned_undoes_each_step_of_prepared() -> None:
-    """In reverse order. Only the quota stays until the namespace is deleted."""
+    """In reverse order. The fence goes just before its namespace."""
     done = [item.name for item in FORWARD["prepared"] if isinstance(item, Step)]
     undone = [item.step.name for item in BACK["planned"] if isinstance(item, Undo)]
     assert set(done) - set(undone) == set(REMOVED_WITH_ANOTHER)
     assert set(KEPT[1:]) <= set(undone)
     assert undone[0] == done[-2]  # the last step deletes the placeholder
-    assert undone[-2:] == done[:2]
+    assert undone[-3:] == done[:3][::-1]
 
 
 def test_confirmation_is_the_last_item_before_the_outage() -> None:

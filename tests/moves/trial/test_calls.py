@@ -2,8 +2,8 @@
 
 import pytest
 
-from portkey_migrate.core.model import AppInventory
 from portkey_migrate.moves.trial.calls import called_old_pods, calls_outside
+from tests.support.inventories import inventory_with
 from tests.support.manifests import manifest, service
 from tests.support.two_clusters import TwoClusters
 
@@ -29,7 +29,7 @@ ON_TALOS = [
     ],
 )
 def test_call_is_named_as_the_owner_knows_it(call, names):
-    context = TwoClusters([], ON_TALOS).context(AppInventory((), (), (), (), "", ""))
+    context = TwoClusters([], ON_TALOS).context(inventory_with())
     assert calls_outside(context, "pm-try-wiki", [call], {"192.0.2.1:6443": "the API server on Talos"}) == names
 
 

@@ -6,13 +6,14 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import AppInventory, Member, Task, Volume
+from portkey_migrate.core.model import Member, Task, Volume
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.trial import recipe
 from portkey_migrate.moves.trial.draft import read_draft
 from portkey_migrate.moves.trial.isolation import POLICIES_OF_A_CLUSTER
+from tests.support.inventories import inventory_with
 from tests.support.manifests import claim, manifest, service, workload
 from tests.support.two_clusters import TwoClusters
 
@@ -25,7 +26,7 @@ def draft_of(*workloads, on_both=(), on_k3s=(), on_talos=(), **inventory):
     platform = [service("kube-system", "kube-dns", clusterIP="10.96.0.10"), manifest("StorageClass//local", annotations=DEFAULT, provisioner="a/b")]
     clusters = TwoClusters([*workloads, *on_both, *on_k3s], [*platform, *workloads, *on_both, *on_talos])
     members = (Member(found["kind"], found["metadata"]["name"], 2, found["metadata"]["namespace"]) for found in workloads)
-    return read_draft(clusters.context(AppInventory((), tuple(members), (), (), "", "", **inventory)), TRIAL, 5 * GIB)
+    return read_draft(clusters.context(inventory_with(*members, **inventory)), TRIAL, 5 * GIB)
 
 
 def with_container(pods=None, **container):

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.core.model import AppInventory, Member, Task, Volume
+from portkey_migrate.core.model import Member, Task, Volume
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.steps import Step
@@ -16,6 +16,7 @@ from portkey_migrate.moves.trial import recipe
 from portkey_migrate.moves.trial.draft import read_draft
 from portkey_migrate.moves.trial.verdict import Sighting, verdict
 from tests.moves.trial.test_draft import DATA, DEFAULT, TRIAL, with_container
+from tests.support.inventories import inventory_with
 from tests.support.manifests import manifest, service, workload
 from tests.support.two_clusters import TwoClusters
 
@@ -28,7 +29,7 @@ def context_of(app, *volumes, exported=1):
     del clusters.systems["target"]
     clusters.systems["exports"] = SimpleNamespace(repository="rest:https://nas.example/home", sizes=lambda: [{"of": "wiki.data", "bytes": exported}])
     clusters.plan = replace(clusters.plan, node_names={"old": "new"})
-    return clusters.context(AppInventory((), (Member("Deployment", "wiki", 1, "wiki"),), (), (), "", "", volumes=volumes, strategy=ALL_AT_ONCE))
+    return clusters.context(inventory_with(Member("Deployment", "wiki", 1, "wiki"), volumes=volumes, strategy=ALL_AT_ONCE))
 
 
 def draft_of(*arguments, **options):

@@ -9,12 +9,13 @@ import pytest
 
 from portkey_migrate.apps.gitops.pins.digest_fence import fence_digests
 from portkey_migrate.apps.gitops.pins.in_git import DIGESTS_IN_GIT
-from portkey_migrate.core.model import AppInventory, Member
+from portkey_migrate.core.model import Member
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.local.real import RealClock, RealTransport
 from portkey_migrate.systems.settings import KubeContext
 from tests.e2e.programs import find
 from tests.servers.conformance.test_host_path_fence import workload
+from tests.support.inventories import inventory_with
 from tests.support.two_clusters import TwoClusters
 
 TAG = "wiki:1"
@@ -22,7 +23,7 @@ PIN = f"{TAG}@sha256:{'1' * 64}"
 
 
 def fence(kube, member):
-    inventory = AppInventory((), (member,), (), (), "", "", own_name="wiki", fences={"target": "policy"})
+    inventory = inventory_with(member, name="wiki")
     two = TwoClusters([], [])
     two.systems = {"target": kube}
     context = two.context(inventory)

@@ -10,12 +10,14 @@ from itertools import count
 import pytest
 
 from portkey_migrate.apps.pods.folder_mounts import mounts_of_claims
-from portkey_migrate.core.model import AppInventory, Change, Member, Ref, Volume
+from portkey_migrate.core.model import Change, Member, Ref, Volume
+from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.data.volumes.host_path_fence import fence_host_paths
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.local.real import RealClock, RealTransport
 from portkey_migrate.systems.settings import KubeContext
 from tests.e2e.programs import CONDA_PACKAGES, HELM_3_PACKAGES, conda_folder, find
+from tests.support.inventories import inventory_with
 from tests.support.two_clusters import TwoClusters
 
 OLD = {"hostPath": {"path": "/srv/my wiki/"}}
@@ -39,9 +41,9 @@ class Talos:
     def __init__(self, cluster, kube, folder):
         self.cluster, self.kube, self.folder = cluster, kube, folder
         self.namespace = f"fenced-{next(_NUMBERS)}"
-        volume = Volume(self.namespace, "wiki-srv", "", "1Gi", "", folder="/srv/my wiki", inner_folders=("/srv/my wiki/files",))
+        volume = Volume(self.namespace, "wiki-srv", "", "1Gi", "", way=COPY, folder="/srv/my wiki", inner_folders=("/srv/my wiki/files",))
         members = tuple(Member(kind, "wiki", 1, self.namespace) for kind in ("Deployment", "StatefulSet", "CronJob"))
-        self.inventory = AppInventory((), members, (), (), "", "", (volume,), own_name="wiki", fences={"target": "policy"})
+        self.inventory = inventory_with(*members, name="wiki", volumes=(volume,))
         two = TwoClusters([], [])
         two.systems = {"target": kube}
         self.context = two.context(self.inventory)

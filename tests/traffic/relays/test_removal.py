@@ -5,14 +5,13 @@ from dataclasses import replace
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, RELAY_LABEL
 from portkey_migrate.core.model import Change
 from portkey_migrate.traffic.relays.steps import MakeRelay
-from tests.support.inventories import with_relay
 from tests.support.vaultwarden import INVENTORY, KEY, Clusters, make_object
 
 
 def test_only_the_last_relay_waits_and_for_the_pods_of_all():
-    (first,) = with_relay(INVENTORY).relays
+    (first,) = INVENTORY.relays
     last = replace(first, name="admin")
-    clusters = Clusters(inventory=replace(with_relay(INVENTORY), relays=(first, last)))
+    clusters = Clusters(inventory=replace(INVENTORY, relays=(first, last)))
     replica_set = MakeRelay("target", last).ref(clusters.context()).name
     clusters.target.put(make_object("ReplicaSet", replica_set), make_object("Pod", "ending", meta={"labels": {RELAY_LABEL: first.name}}))
 

@@ -10,7 +10,7 @@ from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.core.model import App, Change, Member, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.ports import HttpReply
-from portkey_migrate.inspection.nodes.node_liveness import Report
+from portkey_migrate.inspection.nodes.node_liveness import NodesOfApp, Report
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.accepting import accepting
@@ -93,7 +93,7 @@ def _outdated_leases(side: str) -> Fault:
     def set_leases(c: Clusters) -> None:
         for node in ("metal0", "metal1", "metal2"):
             if ("Lease", "kube-node-lease", node) in getattr(c, side).objects:
-                c.observations[f"reports:{side}"] = dict.fromkeys(("metal0", "metal1", "metal2"), Report(LATER, ()))
+                c.context().state(NodesOfApp, side).reports = dict.fromkeys(("metal0", "metal1", "metal2"), Report(LATER, ()))
 
     return set_leases
 
@@ -179,10 +179,10 @@ def prepare_clusters(clusters: Clusters, id_: str) -> Clusters:
     if id_ in ("source-is-quiet", "volume-has-no-writer", "node-is-responsive"):
         clusters.stop_source()
     if id_ == "node-is-responsive":
-        clusters.observations["reports:source"] = {"metal0": Report("2026-01-10T13:29:55.000000Z", ())}
+        clusters.context().state(NodesOfApp, "source").reports = {"metal0": Report("2026-01-10T13:29:55.000000Z", ())}
         clusters.source.put(lease("metal0", LATER), lease("metal1", LATER))
     if id_ == "target-node-is-responsive":
-        clusters.observations["reports:target"] = {"metal2": Report("2026-01-10T13:29:55.000000Z", ())}
+        clusters.context().state(NodesOfApp, "target").reports = {"metal2": Report("2026-01-10T13:29:55.000000Z", ())}
         clusters.target.put(lease("metal2", LATER))
     if id_ == "single-writer":
         clusters.target.put(pod("vaultwarden-t", "metal2"))

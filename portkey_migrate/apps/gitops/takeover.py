@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterator
 
 from portkey_migrate.apps.gitops.engine import GitOps, objects_on_talos
-from portkey_migrate.apps.gitops.folder import ROOT
+from portkey_migrate.apps.gitops.folder import ROOT, TalosFolder
 from portkey_migrate.apps.gitops.platforms import clusters_of
 from portkey_migrate.apps.platform.temporary_values import releases_with_zero_replicas
 from portkey_migrate.core.checks import check
@@ -34,9 +34,13 @@ def engine_of(context: Context) -> GitOps:
 # ---- the task ----
 
 
+def _live_folder(context: Context) -> TalosFolder:
+    return engine_of(context).read_folder(context, is_live=True)
+
+
 def objects_of_task(context: Context) -> CopiedObjects:
     """The root, and then what the engine has to prepare."""
-    folder = engine_of(context).read_folder(context, is_live=True)
+    folder = _live_folder(context)
     if not (folder.has_root or folder.to_prepare):
         raise Blocked("Talos has all its Applications, and none names a Git repository", why=f"delete the task {GIT_TAKES_OVER} from the plan")
     root = [ObjectKey.of(folder.root)] if folder.has_root else []
@@ -74,9 +78,7 @@ TAKEOVER_TASK = Method(
 def git_has_the_folder(context: Context) -> CheckResult:
     """Talos reads the files from Git that `migrate git` would write now."""
     engine = engine_of(context)
-    if ROOT not in context.observations:  # it is made from all objects of K3s, which are not read again while the check waits
-        context.observations[ROOT] = engine.read_folder(context, is_live=True)
-    folder = context.observations[ROOT]
+    folder = context.once(_live_folder)  # it is made from all objects of K3s, which are not read again while the check waits
     marker = ObjectKey.of(folder.marker).ref("target")
     live, root = value_at(context.get(marker).object, "data.digest"), context.get(ObjectKey.of(folder.root).ref("target")).object
     values = {"value": live, "threshold": folder.digest, "cluster": "target"}

@@ -4,13 +4,14 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.copies.copying import DEFINITION
+from portkey_migrate.apps.copies.platform_records import read_records
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.operator_state import compare_state
 from portkey_migrate.apps.objects.ownership import NOBODY, RETURNED, ReturnFields
 from portkey_migrate.apps.operators.discovery import is_of_an_unknown_operator
 from portkey_migrate.apps.operators.steps import carry_again, with_state
 from portkey_migrate.apps.platform.copy.operator_state import operator_state_of
-from portkey_migrate.apps.platform.copy.steps import CopyOfTask, OfPlatform, records_of_earlier_runs
+from portkey_migrate.apps.platform.copy.steps import CopyOfTask, OfPlatform
 from portkey_migrate.apps.platform.custom_dns import AddCustomDns, RestartCoreDns
 from portkey_migrate.apps.secrets.sealing_keys import ReadSealingKeys
 from portkey_migrate.apps.secrets.steps import KeepValues, StepOnSecret, refuse_other_values
@@ -58,7 +59,7 @@ class _CopySelected(CopyOfTask):
         if rule_of(kind).stopped or not (rule_of(kind).is_copied or kind == DEFINITION):
             raise Blocked(f"{kind} {self.key.name} is not a setting", why="take it out of `copies`. Workloads and their data move as apps")
         original = self.as_read("source", context)
-        was_copied = self.key in records_of_earlier_runs(context).copies
+        was_copied = self.key in context.once(read_records).copies
         if observed.object is not None:
             if original is not None and not was_copied:
                 self.refuse_own_object(original, observed.object, context)

@@ -1,5 +1,6 @@
 """The wait for a Pod of `migrate` that is still `Pending`. It may never be scheduled, mounted or pulled, so the wait says why, and has an end."""
 
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import NamedTuple
 
@@ -49,21 +50,26 @@ class PendingPod(NamedTuple):
         return block(f"after {duration(int(self.seconds))}, {self}", fixes)
 
 
+@dataclass
+class _LastLook:
+    at: float = 0.0
+    events: StartEvents = field(default_factory=StartEvents)
+
+
 def pending_pod(context: Context, ref: Ref) -> PendingPod | None:
     """None if the Pod has started, or does not exist."""
     seen = context.get(ref)
     if seen.object is None or not is_pending(seen):
         return None
     seconds = context.seconds_since(f"start of {ref} {seen.uid}")
-    key = f"events of {ref} {seen.uid}"
-    read_at, events = context.observations.get(key, (0.0, StartEvents()))
-    if seconds - read_at >= _EVENTS_EVERY:
-        events = events_of_pod(context, ref, seen)
-        context.observations[key] = (seconds, events)
+    last = context.state(_LastLook, ref, seen.uid)
+    if seconds - last.at >= _EVENTS_EVERY:
+        last.events = events_of_pod(context, ref, seen)
+        last.at = seconds
     problem = "; ".join(problems_of(seen.object))
     reasons = (value_at(status, "state.waiting.reason") or "" for status in value_at(seen.object, "status.containerStatuses") or ())
     lacks_image = any("Image" in reason for reason in reasons)
-    return PendingPod(ref, seconds, problem if lacks_image else events.warning or problem, lacks_image, events)
+    return PendingPod(ref, seconds, problem if lacks_image else last.events.warning or problem, lacks_image, last.events)
 
 
 def is_pending(pod: Observation) -> bool:

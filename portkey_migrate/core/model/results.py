@@ -1,13 +1,14 @@
 """The result of one run of a check, or of the verification of a step."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import MISSING, asdict, dataclass, field, fields, replace
 from itertools import chain
-from typing import Any, Literal
+from typing import Any, Literal, Self, TypedDict, Unpack
 
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, Fixes, HowToAccept
 from portkey_migrate.core.model import Ref
+from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.text import listed, visible
 
 #: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
@@ -50,10 +51,89 @@ LEFTOVER_TEXT = "kept_text"
 NORMAL_FOR = "normal_for"
 
 
+class Marks(TypedDict, total=False):
+    """What any result can say beside its message, as keyword arguments. `CheckResult` has an attribute for each that the code reads."""
+
+    details: Details | None
+    value: object  # what was measured; never a secret
+    threshold: object  # and what it was compared with
+    cluster: str
+    reason: str
+    for_the_question: str
+    for_the_evening: bool
+    about_the_drain: bool
+    on_machine: str
+    loss: str
+    accepted: Mapping[str, str]
+    waits_for_apps: bool
+    owner_can_mend: bool
+    needs_action: str
+    taken_back: str
+    leftover: str
+    leftover_text: str
+    send_again: bool
+    can_resume: bool
+    retry_after: float
+    progress: float
+    has_advanced: bool
+    end_is_known: bool
+    is_unread: bool
+    normal_seconds: float
+
+
+#: The marks and details that the journal and JSON have under another name.
+_KEYS = frozendict(
+    retry_after="look-again",
+    leftover="kept",
+    leftover_text="kept_text",
+    is_unread="unread",
+    normal_seconds="normal_for",
+    needed_by="needed-by",
+    source_version="source-version",
+    target_version="target-version",
+)
+
+
+def _key(name: str) -> str:
+    return _KEYS.get(name, name)
+
+
+class _Mark[Value]:
+    """Reads one of the `Marks` of a result. `absent`: what a result without it says. That value is never stored."""
+
+    def __init__(self, absent: Value) -> None:
+        self.absent = absent
+
+    def __set_name__(self, _owner: type, name: str) -> None:
+        self._key = _key(name)
+
+    def __get__(self, result: CheckResult, _owner: type) -> Value:
+        value: Value = result.values.get(self._key, self.absent)
+        return value
+
+
+@dataclass(frozen=True)
+class Details:
+    """Base of what one check or step tells its readers: `ok(why, details=Counts(...))` writes it, and `Counts.of(result)` reads it.
+
+    The journal stores each field under its name, so a field is never renamed, and a new one needs a default. One whose default is None
+    is left out while it is None.
+    """
+
+    @classmethod
+    def of(cls, result: CheckResult | None) -> Self | None:
+        """None if there is no result, or if it lacks a field that has no default."""
+        if result is None:
+            return None
+        stored = {one.name: result.values[_key(one.name)] for one in fields(cls) if _key(one.name) in result.values}
+        required = {one.name for one in fields(cls) if one.default is MISSING and one.default_factory is MISSING}
+        return decode(cls, stored) if required <= stored.keys() else None
+
+
 @dataclass(frozen=True)
 class CheckResult:
     verdict: Verdict
-    values: Mapping[str, Any] = field(default_factory=dict)  # such as value and threshold; never a secret
+    values: Mapping[str, Any] = field(default_factory=dict)  # its `Marks` and `Details`, as the journal and JSON have them
     message: str = ""  # one sentence for the operator: what was observed
     fixes: tuple[Fix, ...] = ()  # lines to commit or commands to run
     watch: Ref | None = None  # objects whose change can change the result; None: the engine polls
@@ -62,9 +142,37 @@ class CheckResult:
     causes: frozenset[str] = field(default=frozenset(), compare=False)  # ids of what was found, beside those of its check
     parts: tuple[CheckResult, ...] = field(default=(), compare=False, repr=False)  # the results that `worst_of` has joined to this one
 
+    reason = _Mark("")  # of a failure, as a word that other code can tell apart
+    for_the_question = _Mark("")  # a sentence that `migrate` repeats when it asks the operator to confirm the move
+    for_the_evening = _Mark(absent=False)  # that sentence also holds if everything moves at once, where one task asks for all apps
+    about_the_drain = _Mark(absent=False)  # it is left out of the question about the disk, which comes after the machine has left K3s
+    on_machine = _Mark("")  # if the message does not name it. `worst_of` names all machines with the same message at once
+    loss = _Mark("")  # the known loss that it names (`core/findings.py`), which also a check that otherwise only warns can refuse
+    accepted = _Mark[Mapping[str, str]]({})  # the line of each finding that the plan accepts → what was found
+    waits_for_apps = _Mark(absent=False)  # apps of the plan will take along all data that keeps a node from its conversion
+    owner_can_mend = _Mark(absent=False)  # the owner of a machine can remove the cause, so no automatic rollback follows
+    needs_action = _Mark("")  # what the operator has to do, although the rollback has ended
+    taken_back = _Mark("")  # the state of the app, after the rows of a commit have taken back all their changes
+    leftover = _Mark("")  # what stays after a rollback, and the operator has to know of
+    leftover_text = _Mark("")  # the sentence about that, if it is not the message
+    send_again = _Mark(absent=False)  # the work of a step was lost, for example with a Pod, and the engine may send its change again
+    can_resume = _Mark(absent=False)  # if the step fails, the next command can go on with its work. An automatic rollback would delete that
+    #: Of a `not-yet`:
+    retry_after = _Mark[float | None](None)  # it is repeated after this many seconds, even if the watched objects do not change
+    progress = _Mark[float | None](None)  # the share of the work that is done, from 0 to 1, for a progress bar
+    has_advanced = _Mark(absent=False)  # the work has advanced since the last look, so the time-out begins again
+    end_is_known = _Mark(absent=False)  # what it waits for has a deadline that lies ahead, so its own time-out has not begun
+    is_unread = _Mark(absent=False)  # a system did not answer
+    normal_seconds = _Mark(0.0)  # for which the error that its message quotes is a normal part of the wait
+
     @property
     def passes(self) -> bool:
         return self.verdict in ("ok", "warn", "skip")
+
+    @property
+    def value(self) -> object:
+        """What was measured."""
+        return self.values.get("value")
 
     @property
     def fix(self) -> str:
@@ -78,7 +186,19 @@ class CheckResult:
 
     def normal_for(self, seconds: float) -> CheckResult:
         """A copy of a `not-yet` for which screens show `waits_for`, and the message only when the wait takes longer."""
-        return self.changed(values={**self.values, NORMAL_FOR: seconds})
+        return self.having(normal_seconds=seconds)
+
+    def having(self, **marks: Unpack[Marks]) -> CheckResult:
+        """A copy with these marks beside those that it has."""
+        values = dict(self.values)
+        if (details := marks.pop("details", None)) is not None:
+            optional = {one.name for one in fields(details) if one.default is None}
+            values |= {_key(name): value for name, value in asdict(details).items() if value is not None or name not in optional}
+        for name, value in marks.items():
+            values[_key(name)] = value
+            if isinstance(mark := vars(CheckResult).get(name), _Mark) and value == mark.absent:
+                del values[_key(name)]
+        return self.changed(values=values)
 
     def changed(self, fix: Fixes | None = None, **values: Any) -> CheckResult:
         """A copy with other values in some fields."""
@@ -89,28 +209,28 @@ class CheckResult:
 
 
 def ok(why: str = "", **values: Any) -> CheckResult:
-    return CheckResult("ok", values, why)
+    return CheckResult("ok", message=why).having(**values)
 
 
 def skip(why: str, **values: Any) -> CheckResult:
     """There is nothing to check."""
-    return CheckResult("skip", values, why)
+    return CheckResult("skip", message=why).having(**values)
 
 
 def warn(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
-    return CheckResult("warn", values, why, _lines(fix))
+    return CheckResult("warn", message=why, fixes=_lines(fix)).having(**values)
 
 
 def block(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
-    return CheckResult("block", values, why, _lines(fix))
+    return CheckResult("block", message=why, fixes=_lines(fix)).having(**values)
 
 
 def unknown(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
-    return CheckResult("unknown", values, why, _lines(fix))
+    return CheckResult("unknown", message=why, fixes=_lines(fix)).having(**values)
 
 
 def not_yet(why: str, watch: Ref | None = None, waits_for: str = "", **values: Any) -> CheckResult:
-    return CheckResult("not-yet", values, why, watch=watch, waits_for=waits_for)
+    return CheckResult("not-yet", message=why, watch=watch, waits_for=waits_for).having(**values)
 
 
 def first_problem(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
@@ -130,18 +250,13 @@ def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
     """
     ranked = sorted(results, key=lambda result: ("block", "unknown", "warn", "ok", "skip").index(result.verdict)) or [none]
     worst = [result for result in ranked if result.verdict == ranked[0].verdict]
-    machines = grouped((result.message, result.values.get(ON_MACHINE, "")) for result in worst)
+    machines = grouped((result.message, result.on_machine) for result in worst)
     messages = (f"{listed(names, len(names))}: {message}" if all(names) else message for message, names in machines.items())
-    values = {key: value for key, value in worst[0].values.items() if key != ON_MACHINE}
-    if losses := [result.values[LOSS] for result in worst if LOSS in result.values]:
-        values[LOSS] = losses[0]
-    if statements := dict.fromkeys(result.values[FOR_THE_QUESTION] for result in ranked if FOR_THE_QUESTION in result.values):
-        values[FOR_THE_QUESTION] = " ".join(statements)
-    for result in ranked:
-        if ACCEPTED in result.values:
-            values[ACCEPTED] = {**values.get(ACCEPTED, {}), **result.values[ACCEPTED]}
+    loss = next((result.loss for result in worst if result.loss), "")
+    statements = dict.fromkeys(result.for_the_question for result in ranked if result.for_the_question)
+    joined = worst[0].having(on_machine="", loss=loss, for_the_question=" ".join(statements), accepted={**result.accepted for result in ranked})
     causes = frozenset[str]().union(*(result.causes for result in worst))
-    return worst[0].changed(message="; ".join(messages), values=values, fix=joined_fixes(worst), causes=causes, parts=tuple(ranked))
+    return joined.changed(message="; ".join(messages), fix=joined_fixes(worst), causes=causes, parts=tuple(ranked))
 
 
 def merged(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:

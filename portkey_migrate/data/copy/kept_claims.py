@@ -26,8 +26,7 @@ class ClaimFailures:
 
     @classmethod
     def of(cls, copy: Pass, context: Context) -> ClaimFailures:
-        failures: ClaimFailures = context.observations.setdefault(f"claims of {copy.writer}", cls())
-        return failures
+        return context.state(cls, copy.writer)
 
     def fields(self) -> Fields:
         return {"unusable": dict(self.unusable), "why_full": self.why_full, "replaces": self.needs_new_writer}

@@ -1,6 +1,7 @@
 """Copies the volumes of an app to the other cluster, for volumes that only one cluster can use."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.pods.attachments import nodes_for_claim, place_on_k3s, place_on_talos
@@ -15,7 +16,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, kept_files, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
-from portkey_migrate.core.steps import CAN_RESUME, HAS_ADVANCED, OnRollback, Retry, Step
+from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import duration
 from portkey_migrate.data.copy.copies import (
     AGAIN,
@@ -57,6 +58,17 @@ _LONGEST_PAUSE = 2.0  # seconds between two looks at the progress
 _FIRST_REMINDER = 0.7  # seconds; a request usually arrives in 0.2
 _USUAL_START = 10.0  # seconds until a receiver listens, and its node port leads to it
 _IDLE = 3600  # seconds for which a sender waits for the next pass, if it keeps its volume from being attached to another node
+
+
+@dataclass
+class _Course:
+    """What this command has seen of one pass."""
+
+    has_files: bool | None = None  # the receiver has some; None: the pass was not looked at yet
+    position: tuple[object, ...] = ()
+    silent_since: float | None = None
+    patience: float = _FIRST_REMINDER
+    is_unheard: bool = False  # the latest look has found that the sender has to be reminded of the pass
 
 
 class _OfPass(Step):
@@ -252,7 +264,9 @@ class CopyVolume(_OfPass):
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """A pass that has failed, or that another transition has asked for, counts as missing: it is asked for again."""
-        context.observations.setdefault(f"has files:{self.name}", attempted)  # an earlier command can have copied some
+        course = context.state(_Course, self.name)
+        if course.has_files is None:
+            course.has_files = attempted  # an earlier command can have copied some
         seen = super().observe(ref, context, attempted=attempted)
         status = value_at(seen.object, "status")
         if status is None:
@@ -261,21 +275,24 @@ class CopyVolume(_OfPass):
         failures.needs_new_writer |= status["line"].get("reason") == KEPT_IS_MISSING  # the claim may have been repaired
         has_failed = status.get("error") or status.get("lost") or status["is_overdue"]
         is_useless = has_failed or failures.needs_new_writer or value_at(seen.object, MADE_BY_FIELD) != context.key
-        return Observation(None) if is_useless or (self._is_unheard(context) and "id" not in status["line"]) else seen
+        return Observation(None) if is_useless or (course.is_unheard and "id" not in status["line"]) else seen
 
     def _is_unheard(self, context: Context) -> bool:
-        """Whether the latest look has found that the sender has to be reminded of the pass."""
-        return bool(context.observations.get(f"unheard:{self.name}"))
+        return context.state(_Course, self.name).is_unheard
 
     def _needs_reminder(self, status: Mapping[str, Any], context: Context) -> bool:
         """A kubelet can miss a request, and then takes a minute (facts/kubernetes#downward-api). The time between two reminders doubles."""
-        key, now = f"silent:{self.name}", context.clock.monotonic()
         if self.copy == RESTORE or status["phase"] != "Running" or status["unread"] or "id" in status["line"]:
             return False
-        since, patience = context.observations.setdefault(key, (now, _FIRST_REMINDER))
-        if now - since < patience:
+        course = context.state(_Course, self.name)
+        now = context.clock.monotonic()
+        if course.silent_since is None:
+            course.silent_since = now
+        if now - course.silent_since < course.patience:
             return False
-        context.observations[key], context.observations[f"unheard:{self.name}"] = (now, 2 * patience), True
+        course.silent_since = now
+        course.patience *= 2
+        course.is_unheard = True
         return True
 
     def verify(self, change: Change, context: Context) -> CheckResult:
@@ -283,7 +300,7 @@ class CopyVolume(_OfPass):
             # A sender only reads. The app has to wait for its end only if it may need the volume on another node.
             is_in_the_way = may_be_anywhere(context, self.namespace, self.claim, self.sender)
             return super().verify(change, context) if is_in_the_way else ok("its Pod is being deleted")
-        context.observations.pop(f"unheard:{self.name}", None)
+        context.state(_Course, self.name).is_unheard = False
         ClaimFailures.of(self._pass, context).needs_new_writer = False
         status = self._status(change, context)
         if status.get("done"):
@@ -300,16 +317,14 @@ class CopyVolume(_OfPass):
         """A first copy can take days. If it stops, its files stay, unless the volume has to be made again with another size."""
         if self.copy == LAST:
             return result
-        values = dict(result.values)
+        course = context.state(_Course, self.name)
         position = tuple(line.get(name) for name in ("phase", "files", "bytes"))
-        if "bytes_total" in line and position != context.observations.get(f"position:{self.name}"):
-            context.observations[f"position:{self.name}"] = position
-            values[HAS_ADVANCED] = True
+        if "bytes_total" in line and position != course.position:
+            course.position = position
+            result = result.having(has_advanced=True)
         if line.get("bytes"):
-            context.observations[f"has files:{self.name}"] = True
-        if self.copy == FIRST and context.observations.get(f"has files:{self.name}") and values.get("reason") not in _NEEDS_A_NEW_VOLUME:
-            values[CAN_RESUME] = True
-        return result.changed(values=values)
+            course.has_files = True
+        return result.having(can_resume=self.copy == FIRST and bool(course.has_files) and result.reason not in _NEEDS_A_NEW_VOLUME)
 
     def _cluster_of(self, side: str) -> str:
         """Both Pods of a relocation are in one cluster."""

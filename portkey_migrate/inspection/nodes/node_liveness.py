@@ -7,6 +7,7 @@ node, and the kubelet serves its log. The same kubelet has to hand over the requ
 """
 
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_node_ready, is_ready
@@ -19,8 +20,21 @@ from portkey_migrate.systems.kube import kube_of
 
 LEASE_NAMESPACE = "kube-node-lease"
 SILENCE_LIMIT = 20.0  # seconds, twice the interval of both reports: then a silent node is put on the blocklist, if the plan says so
-#: Observations that the next transition of the same command keeps. After a crash, one more report is needed.
-KEPT_OBSERVATIONS = ("nodes:", "reports:")
+KEPT_OBSERVATIONS = ("NodesOfApp:",)
+
+
+@dataclass
+class NodesOfApp:
+    """Where the app has run in one cluster. The next transition of the same command keeps this. After a crash, one more report is needed."""
+
+    names: set[str] = field(default_factory=set)
+    reports: Mapping[str, Report] | None = None  # of all nodes, when the last Pod had ended
+
+
+@dataclass
+class _Silence:
+    since: float | None = None
+    reports: Mapping[str, Report] = field(default_factory=dict)
 
 
 def app_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
@@ -71,31 +85,31 @@ def reports(context: Context, side: str) -> dict[str, Report]:
     return {name: Report(renewed[name], volumes) for name, volumes in nodes.items() if name in renewed}
 
 
-def record_nodes(context: Context, side: str, pods: Sequence[Mapping[str, Any]], attached: Sequence[str] = ()) -> None:
+def record_nodes(context: Context, side: str, pods: Sequence[Mapping[str, Any]], attached: Sequence[str] = ()) -> NodesOfApp:
     """Records the app's nodes, and their reports when the last Pod has ended. A new Pod clears the recorded reports."""
-    used = {*nodes_of(pods), *attached}
-    if used:
-        context.observations[f"nodes:{side}"] = sorted({*context.observations.get(f"nodes:{side}", ()), *used})
+    used = context.state(NodesOfApp, side)
+    used.names.update(nodes_of(pods), attached)
     if pods:
-        context.observations.pop(f"reports:{side}", None)
-    elif f"reports:{side}" not in context.observations:
-        context.observations[f"reports:{side}"] = reports(context, side)
+        used.reports = None
+    elif used.reports is None:
+        used.reports = reports(context, side)
+    return used
 
 
 def nodes_responded(context: Context, side: str) -> CheckResult:
     """Whether each node that ran the app has reported anything since the last Pod ended."""
     pods = app_pods(context, side)
-    record_nodes(context, side, pods)
-    if pods:
+    used = record_nodes(context, side, pods)
+    if used.reports is None:
         watch = Ref(side, "Pod", pods[0]["metadata"].get("namespace", ""), "")
         return not_yet("Pods have not ended", watch=watch, waits_for="Pods to terminate", cluster=side)
-    before, now = context.observations[f"reports:{side}"], reports(context, side)
+    now = reports(context, side)
     # After a crash the node can be unknown. Then every node of the cluster has to respond.
-    nodes = context.observations.get(f"nodes:{side}") or recorded_nodes(context, side) or _nodes_of_stop(context, side, now) or sorted(now)
+    nodes = sorted(used.names) or recorded_nodes(context, side) or _nodes_of_stop(context, side, now) or sorted(now)
     if not nodes:
         return unknown(f"{CLUSTERS[side]} has no nodes", cluster=side)
     off = [node for node in nodes if _is_converted(context, side, node)]
-    silent = [node for node in nodes if node not in off and (node not in now or now[node] == before.get(node))]
+    silent = [node for node in nodes if node not in off and (node not in now or now[node] == used.reports.get(node))]
     silent = [node for node in silent if not _serves_a_log(context, side, node)]
     renewals = ", ".join(f"{node} {now[node].renewed if node in now else 'no Lease'}" for node in nodes)
     seen = {"value": renewals, "threshold": "reported since", "cluster": side}
@@ -173,12 +187,12 @@ def allow_silent_node(context: Context, answer: CheckResult) -> CheckResult:
     if writers_are_blocked(context):
         return answer.changed(verdict="warn", message=f"{answer.message}; its access to Ceph is blocked", values={**answer.values, "silent": True})
     now, clock = reports(context, "source"), context.clock.monotonic()
-    nodes = context.observations.get("nodes:source") or recorded_nodes(context, "source") or sorted(now)
-    since, last = context.observations.get("silent-since:source", (clock, {}))
-    if any(now.get(node) != last.get(node) for node in nodes):
-        since = clock  # the clock of this machine, because the time in a Lease is from the clock of the node
-    context.observations["silent-since:source"] = since, now
-    left = SILENCE_LIMIT - (clock - since)
+    nodes = sorted(context.state(NodesOfApp, "source").names) or recorded_nodes(context, "source") or sorted(now)
+    silence = context.state(_Silence)
+    if silence.since is None or any(now.get(node) != silence.reports.get(node) for node in nodes):
+        silence.since = clock  # the clock of this machine, because the time in a Lease is from the clock of the node
+    silence.reports = now
+    left = SILENCE_LIMIT - (clock - silence.since)
     if left > 0:
         return answer.changed(values={**answer.values, RETRY_AFTER: left})
     why = f"{answer.message}; {', '.join(nodes)} has not responded for {SILENCE_LIMIT:.0f} s, so its access to Ceph is blocked next"

@@ -6,6 +6,7 @@ failed, and only shown on the operator's terminal.
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import UTC, timedelta
 from typing import Any, NamedTuple
 
@@ -36,17 +37,29 @@ _RESTARTS = 3  # the kubelet pauses between them, so a container has then failed
 _KINDS = {"Deployment": "deployment", "StatefulSet": "statefulset"}
 
 
+@dataclass
+class _NotReady:
+    """What this command knows about a workload that is not ready."""
+
+    since: float | None = None
+    listed_at: float | None = None  # of the last request for events
+    event: str = ""
+
+
 def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> tuple[str, list[Fix]]:
     """The problem, and the commands that show more. Both are empty while a normal start would look the same."""
     not_ready = [pod for pod in pods if not is_ready(pod)]
-    clock, key = context.clock.monotonic(), f"not-ready:{workload}"
-    since, listed, event = context.observations.get(key, (clock, None, ""))
-    if clock - since >= EVENTS_AFTER and (listed is None or clock - listed >= EVENTS_EVERY):
-        listed, event = clock, _newest_events(lambda: _events_of_start(context, workload, clock - since), workload, not_ready)
-    context.observations[key] = since, listed, event
-    hanging = [text for pod in not_ready for text in hanging_containers(pod)] if listed is not None else []
-    problems = [*dict.fromkeys([*(text for pod in not_ready for text in problems_of(pod)), *hanging]), *([event] if event else [])]
-    if not problems and listed is None:
+    clock = context.clock.monotonic()
+    wait = context.state(_NotReady, workload)
+    if wait.since is None:
+        wait.since = clock
+    seconds = clock - wait.since
+    if seconds >= EVENTS_AFTER and (wait.listed_at is None or clock - wait.listed_at >= EVENTS_EVERY):
+        wait.event = _newest_events(lambda: _events_of_start(context, workload, seconds), workload, not_ready)
+        wait.listed_at = clock
+    hanging = [text for pod in not_ready for text in hanging_containers(pod)] if wait.listed_at is not None else []
+    problems = [*dict.fromkeys([*(text for pod in not_ready for text in problems_of(pod)), *hanging]), *([wait.event] if wait.event else [])]
+    if not problems and wait.listed_at is None:
         return "", []
     subject = f"pod/{not_ready[0]['metadata']['name']}" if not_ready else f"{_KINDS.get(workload.kind, workload.kind)}/{workload.name}"
     kubectl = KUBECTL.line(context, workload.system, workload.namespace)

@@ -65,19 +65,23 @@ class StartRestoredVm(PowerOn):
         result = super().verify(change, context)
         if not result.passes or not (self.may_have_quorum or self.nodes):
             return result
-        began = context.observations.setdefault(f"{self.name} began", context.clock.monotonic())
+        context.seconds_since(self.name)
         try:
-            leases = context.list("source", "Lease", LEASE_NAMESPACE)
+            renewed = _renewals(context, self.name)
         except Unreachable:
-            if not self.nodes and context.clock.monotonic() - began > _ELECTION:
+            if not self.nodes and context.seconds_since(self.name) > _ELECTION:
                 return ok(f"VM {self.vm} runs, and K3s needs more servers")
             return _waiting("K3s does not answer yet", "the K3s API")
         # The restored Nodes are Ready in any case. Only a Lease that changes shows that its node runs, and that etcd accepts writes.
-        renewed = {lease["metadata"]["name"]: value_at(lease, "spec.renewTime") for lease in leases}
-        first = context.observations.setdefault(f"{self.name} leases", renewed)
+        first = context.once(_renewals, self.name)
         if silent := [node for node in self.nodes if renewed.get(node) in (None, first.get(node))]:
             return _waiting(f"no report yet from {', '.join(silent)}", "the K3s nodes")
         return ok(f"K3s accepts writes, and has reports from {listed(self.nodes)}" if self.nodes else f"VM {self.vm} runs, and K3s answers")
+
+
+def _renewals(context: Context, _step: str) -> dict[str, str | None]:
+    """When each node of K3s has last renewed its Lease."""
+    return {lease["metadata"]["name"]: value_at(lease, "spec.renewTime") for lease in context.list("source", "Lease", LEASE_NAMESPACE)}
 
 
 def _waiting(message: str, waits_for: str) -> CheckResult:

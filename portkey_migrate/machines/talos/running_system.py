@@ -80,9 +80,9 @@ def while_talos_runs(context: Context, nodes: Iterable[Node], look: Callable[[],
     except Unreachable as error:
         result = not_yet(": ".join(filter(None, (error.what, error.why))), watch=MACHINES, waits_for="an answer").normal_for(120)
     if result.verdict != "not-yet":
-        context.observations.pop(_Wait.KEY, None)
+        context.forget(_Wait)
         return result
-    wait: _Wait = context.observations.setdefault(_Wait.KEY, _Wait(context))
+    wait = context.once(_Wait)
     for node, running in wait.look_at(nodes):
         advice = remedy(node, running)
         if running is Running.UNKNOWN:
@@ -97,8 +97,6 @@ def while_talos_runs(context: Context, nodes: Iterable[Node], look: Callable[[],
 
 class _Wait:
     """What one wait has seen of its machines. A look can take a connection over ssh, so it is rarer than the check that waits."""
-
-    KEY = "wait for Talos"
 
     def __init__(self, context: Context) -> None:
         self._context = context

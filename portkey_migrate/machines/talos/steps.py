@@ -179,6 +179,10 @@ class ReplaceK3s(ApplyConfig):
     required_checks = (*_BEFORE_AN_INSTALLATION, "everything-is-exported")
 
 
+class _StagesSinceBootstrap(set[str]):
+    """The stages in which a machine was seen."""
+
+
 class Bootstrap(TalosStep):
     """Creates the etcd cluster of Talos on the first control plane. All others join it."""
 
@@ -200,7 +204,7 @@ class Bootstrap(TalosStep):
 
     def _has_data(self, change: Change, context: Context) -> CheckResult:
         """A machine forgets a bootstrap if it restarts before etcd has data. Its stage is then `booting` again."""
-        stages = context.observations.setdefault(f"stages since the bootstrap of {context.key}", set())
+        stages = context.state(_StagesSinceBootstrap, context.key)
         stage = talos_of(context).machine(change.ref.namespace)["stage"]
         stages.add(stage)
         if (result := super().verify(change, context)).passes:

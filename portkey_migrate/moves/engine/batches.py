@@ -7,6 +7,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from functools import partial
 
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import NeedsOperator
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Undo, step_of
@@ -23,6 +24,10 @@ from portkey_migrate.systems.local import log
 
 #: How often one command sends a change again whose work was lost.
 REPEATS = 2
+
+
+def _first_start(context: Context, _transition: str) -> float:
+    return context.clock.monotonic()
 
 
 @dataclass
@@ -122,9 +127,9 @@ class Batches:
 
     def _end_waiting_if_slow(self, n: int, item: Step | Undo) -> None:
         """A start that outlasts the wait of connections goes on without the relays, because its own Pods can be among those who wait."""
-        now, (what, _, side) = self.run.context.clock.monotonic(), stored_items.effect_of(item).partition(":")
+        what, _, side = stored_items.effect_of(item).partition(":")
         limit = min(self.sender.outage.connection_wait, step_of(item).timeout / 2)
-        if what == "starts" and limit and now - self.run.context.observations.setdefault(f"start of {self.run.transition.key}", now) >= limit:
+        if what == "starts" and limit and self.run.context.clock.monotonic() - self.run.context.once(_first_start, self.run.transition.key) >= limit:
             for later in (row for row in self.run.journal.rows(self.run.transition.id)[n:] if row.n not in self._sent_ahead):
                 other = stored_items.from_data(later.item)
                 if (

@@ -85,6 +85,10 @@ _CASE = "test_tutorial.py::test_tutorial_leads_from_k3s_to_the_end"
 _SOURCES = "facts/kubernetes#endpoints"
 
 
+class _GoodAnswers(dict[str, Answer]):
+    """The key of a place → the last answer of Talos there that was no failure."""
+
+
 @check(real_case=_CASE, reads=("target",), timeout=30.0, sources=_SOURCES)
 def talos_serves_the_app(context: Context) -> CheckResult:
     """The Pods of an adopted app are ready, its routes on Talos answer, and its users reach it there. It records the answers for `migrate guard`."""
@@ -92,7 +96,7 @@ def talos_serves_the_app(context: Context) -> CheckResult:
     if not (ready := pods_are_ready(context, "target")).passes:
         return ready
     # The relay of a stand-in gets some of the requests until the adoption removes it. It can only fail, because the app is stopped on K3s.
-    good: dict[str, Answer] = context.observations.setdefault("answers of Talos", {})
+    good = context.state(_GoodAnswers)
     recorded, without_address = record.read_answers(context, inventory, "target")
     good |= {
         entry.place.key: entry.answer for entry in recorded if not (entry.place.path and (entry.answer.is_failure or entry.answer.is_default_page))

@@ -116,7 +116,7 @@ class TrialStep(Step):
         """The last line of the probe in a Pod; {} if there is none."""
         records = kube_of(context, self.side).log_records(namespace=self.trial, pod=pod, container=PROBE, lines=2)["records"]
         if records:
-            context.observations.pop(f"silent:{pod}", None)
+            context.forget(f"silent:{pod}")
         return records[-1] if records else {}
 
     def while_silent(self, context: Context, name: str) -> CheckResult:
@@ -128,7 +128,7 @@ class TrialStep(Step):
         pending = pending_pod(context, ref)
         waiting = not_yet(str(pending or f"{named(ref)} has not reported yet"), **_pause(context, name))
         if pending is not None and pending.events.is_pulling and not pending.why:
-            context.observations.pop(f"silent:{name}", None)
+            context.forget(f"silent:{name}")
             return pending.failure(context) or waiting
         is_over = context.seconds_since(f"silent:{name}") > LONGEST_START
         return given_up(context, ref, f"has not reported in {duration(LONGEST_START)}") if is_over else waiting

@@ -65,7 +65,7 @@ class CopyCertificates(Step):
             traefik = stores.traefik_at(change.ref, context)
             update = stores.update_for(context, traefik)
         except Unreachable as error:
-            context.observations.pop(unanswered, None)
+            context.forget(unanswered)
             return self._waiting(error.what, context)
         seen = presented(context, traefik, update.expected)
         if update.missing or seen.wrong:

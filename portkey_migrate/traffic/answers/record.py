@@ -279,22 +279,29 @@ def read_plain_http(context: Context, inventory: AppInventory, recorded: Sequenc
     return {place.key: answer for place, answer in zip(places, context.in_parallel(asks), strict=True) if not answer.is_failure}
 
 
+class _Records(dict[str, Record | None]):
+    """The records that this command has made or read, by subject."""
+
+
+class _SettledAnswers(dict[str, list[Difference]]):
+    """While a check waits: the name of a request → the differences in its last reply."""
+
+
 def keep(context: Context, record: Record) -> None:
     """Shows a new record to the next entry checks. The journal gets it only after the last of them."""
-    context.observations[f"{RECORDED_ANSWERS}:{context.subject}"] = record
+    context.state(_Records)[context.subject] = record
 
 
 def record_of(context: Context, subject: str) -> Record | None:
     """The newest record of an app. None: an earlier release began its move."""
-    name = f"{RECORDED_ANSWERS}:{subject}"
-    if name not in context.observations:
+    records = context.state(_Records)
+    if subject not in records:
         inventory = context.inventory if subject == context.subject else context.migration.recorded(subject)
         is_adopted = isinstance(inventory, AppInventory) and inventory.adoption is not None
         result = context.migration.passed_entry_check(subject, "talos-serves-the-app" if is_adopted else RECORDING_CHECK)
         stored = result.values.get(RECORDED_ANSWERS) if result is not None else None
-        context.observations[name] = None if stored is None else {key: Answer.restored(answer) for key, answer in stored.items()}
-    record: Record | None = context.observations[name]
-    return record
+        records[subject] = None if stored is None else {key: Answer.restored(answer) for key, answer in stored.items()}
+    return records[subject]
 
 
 def own_pods(context: Context, inventory: AppInventory, side: Side) -> set[tuple[str, str]]:
@@ -482,8 +489,8 @@ class Comparison:
         While a check of this `name` waits, only the requests are repeated that it waits for. Twenty refused logins a second can get a client banned.
         An optional one is repeated once the others have settled.
         """
-        memory = f"settled answers of {name}:{self.subject}"
-        found: dict[str, list[Difference]] = self.context.observations.pop(memory, {})
+        found = self.context.state(_SettledAnswers, name, self.subject)
+        self.context.forget(_SettledAnswers, name, self.subject)
 
         def is_awaited(request: Request) -> bool:
             return request.name not in found or any(difference.severity in waits_for for difference in found[request.name])
@@ -500,5 +507,5 @@ class Comparison:
         if not any(map(is_awaited, first)):
             ask(later)
         if any(map(is_awaited, requests)):
-            self.context.observations[memory] = found
+            self.context.state(_SettledAnswers, name, self.subject).update(found)
         return sorted((difference for request in requests for difference in found[request.name]), key=lambda difference: -difference.severity)

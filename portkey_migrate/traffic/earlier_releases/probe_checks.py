@@ -57,8 +57,6 @@ def _recorded_prefix(context: Context, namespace: str) -> str:
 
 # ---- checks ----
 
-_KNOWN_KEY = "probe-key"
-
 
 def is_used(context: Context) -> bool:
     inventory = inventory_of(context)
@@ -86,12 +84,14 @@ def of_all_hosts(ask: Callable[[Context, str, Host], CheckResult]) -> Callable[[
 
 def _key(context: Context, host: Host) -> str:
     """The key in the redirect of the probe Ingress, which an earlier transition can have created. It is cached, because checks are repeated often."""
-    at = f"{_KNOWN_KEY}:{host.namespace}"
-    known = context.observations.get(at, "")
+    known = context.once(_read_key, host.namespace)
     if not known:
-        ingress = context.get(on_target(context, host.namespace)).object
-        known = context.observations[at] = str(value_at(ingress or {}, MADE_BY_FIELD) or "")
-    return str(known)
+        context.forget(_read_key, host.namespace)
+    return known
+
+
+def _read_key(context: Context, namespace: str) -> str:
+    return str(value_at(context.get(on_target(context, namespace)).object or {}, MADE_BY_FIELD) or "")
 
 
 def _redirects(reply: HttpReply, key: str) -> bool:

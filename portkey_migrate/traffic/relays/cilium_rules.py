@@ -27,11 +27,19 @@ _SECONDS_TO_READ = 0.5  # about what reading the tables takes. They are read thi
 Table = Mapping[str, set[str]]  # by the address of a Service: those to which a node leads it
 
 
+class _Comparisons(dict[str, CheckResult]):
+    """The final results, by step and transition."""
+
+
+class _Agents(dict[Side, list[Object]]):
+    """The Pods of Cilium that one transition has found."""
+
+
 def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Context) -> CheckResult:
     """The result of the `pause` after a switch, or `not-yet` while a node lags. It never fails: a rollback has to end."""
     name = f"Cilium follows {step} {context.key}"
-    if name in context.observations:
-        return _with_comparison(pause, context.observations[name])
+    if known := context.state(_Comparisons).get(name):
+        return _with_comparison(pause, known)
     left = pause.values.get(RETRY_AFTER, 0.0)
     try:
         agents = _agents(side, context) if context.inventory is not None else ()  # early, so that a cluster without Cilium loses no time
@@ -45,7 +53,7 @@ def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Cont
         return pause
     if not comparison.passes:
         return comparison
-    context.observations[name] = comparison
+    context.state(_Comparisons)[name] = comparison
     # Reading the tables has used up some of the pause, so the step looks at the clock again at once.
     return _with_comparison(pause, comparison) if pause.passes else _with_retry_after(pause, 0.0)
 
@@ -69,16 +77,16 @@ def _compare_tables(side: Side, agents: Sequence[Object], context: Context, *, g
 
 
 def _agents(side: Side, context: Context) -> list[Object]:
-    name = f"agents of Cilium on the {side} {context.key}"
-    if name not in context.observations:
+    known = context.state(_Agents, context.key)
+    if side not in known:
         if context.rolling_back:  # a cluster that does not answer is asked only once
-            context.observations[name] = []
+            known[side] = []
         agents: list[Object] = []
         daemon_sets = [found for found in context.list(side, "DaemonSet") if _has_agent(found["spec"]["template"])]
         for namespace in {ObjectMeta(found).namespace for found in daemon_sets}:
             agents += filter(_has_agent, context.list(side, "Pod", namespace))
-        context.observations[name] = agents
-    return list(context.observations[name])
+        known[side] = agents
+    return known[side]
 
 
 def _has_agent(pod: Object) -> bool:

@@ -5,6 +5,7 @@ app alone to the relay alone in one change. A Pod of Traefik that then connects 
 """
 
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
@@ -46,16 +47,17 @@ class AwaitTraefik(Settle):
     at_least: float  # seconds, for kube-proxy, of which nothing shows that it has followed
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        pause, seen = super().verify(change, context), f"Traefik has followed {self.name} {context.key}"
+        pause = super().verify(change, context)
         if pause.passes:
             return pause
-        if seen not in context.observations and pause.values[RETRY_AFTER] > _LAST_REQUESTS:
+        traefik = context.state(_Traefik, self.name, context.key)
+        if not traefik.has_followed and (pause.retry_after or 0.0) > _LAST_REQUESTS:
             with suppress(Unreachable):  # the whole pause needs no permission
-                if self._has_followed(context):
-                    context.seconds_since(seen)
-        if seen not in context.observations:
-            return pause.changed(values={**pause.values, RETRY_AFTER: _NEXT_LOOK})
-        left = max(self._seconds_left(self.at_least, change, context), _LAST_REQUESTS - context.seconds_since(seen))
+                traefik.has_followed = self._has_followed(context)
+        if not traefik.has_followed:
+            return pause.having(retry_after=_NEXT_LOOK)
+        since_then = context.seconds_since(f"Traefik has followed {self.name} {context.key}")
+        left = max(self._seconds_left(self.at_least, change, context), _LAST_REQUESTS - since_then)
         if left > 0:
             return pause.changed(values={**pause.values, RETRY_AFTER: left})
         return once_cilium_follows(ok("each Traefik Pod routes to the relay"), self.side, self.name, context)
@@ -65,7 +67,7 @@ class AwaitTraefik(Settle):
         host = telling_host(inventory)
         if host is None or not SelectOnlyRelays(self.side, self.relay.namespace, host.service).was_one_change(context):
             return False
-        controllers, address = _addresses_of_traefik(context), inventory.address_of(host, self.side)
+        controllers, address = context.once(_addresses_of_traefik, context.key), inventory.address_of(host, self.side)
         if not controllers or not address:
             return False
         # Traefik also connects to a relay as a caller, if the app is its login. So the requests have to wait as well.
@@ -78,15 +80,17 @@ class AwaitTraefik(Settle):
         return any(ask_relay(pod=ObjectMeta(pod).name)["status"] == haproxy.HAS_CALLED for pod in relay_pods(context, self.side, self.relay))
 
 
-def _addresses_of_traefik(context: Context) -> set[str]:
+@dataclass
+class _Traefik:
+    has_followed: bool = False
+
+
+def _addresses_of_traefik(context: Context, _transition: str) -> set[str]:
     """Those of the Pods of each Traefik on K3s. A Pod that is not ready counts too, because it serves its open connections."""
-    name = f"Pods of Traefik {context.key}"
-    if name not in context.observations:
-        context.observations[name] = {
-            address
-            for service in context.list("source", "Service")
-            if is_service_of(service, TRAEFIK)
-            for pod in context.list("source", "Pod", ObjectMeta(service).namespace)
-            if service_selects(service, ObjectMeta(pod).labels) and not is_finished(pod) and (address := value_at(pod, "status.podIP"))
-        }
-    return set(context.observations[name])
+    return {
+        address
+        for service in context.list("source", "Service")
+        if is_service_of(service, TRAEFIK)
+        for pod in context.list("source", "Pod", ObjectMeta(service).namespace)
+        if service_selects(service, ObjectMeta(pod).labels) and not is_finished(pod) and (address := value_at(pod, "status.podIP"))
+    }

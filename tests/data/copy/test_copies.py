@@ -18,12 +18,12 @@ from portkey_migrate.core.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
 from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Change, Observation, Plan, Ref, Volume, value_at
-from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
 from portkey_migrate.data.copy.copy_pods import REQUEST
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.volumes.claims import spec_of_copy
-from portkey_migrate.inspection.nodes.node_liveness import app_pods, nodes_responded
+from portkey_migrate.inspection.nodes.node_liveness import NodesOfApp, app_pods, nodes_responded
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.subjects.subjects import _MigrationOfSubject
@@ -91,7 +91,7 @@ class Home:
         while self.copies.status_before_sender(Pass.of(change.ref)):
             assert self.attempts < 50, "the pass is sent again and again"
             result = self.verify(step, change)
-            if result.values.get(SEND_AGAIN):
+            if result.send_again:
                 change = self.attempt(step, key)
             elif result.verdict == "block":  # the engine ends a step in the same way for both
                 raise SendRefused(0, result.values["reason"], result.message)
@@ -162,15 +162,15 @@ def test_all_passes_are_made_by_the_same_pods(home: Home) -> None:
 def test_sender_that_has_not_heard_of_a_pass_is_reminded_with_the_same_request(home: Home) -> None:
     home.start(FIRST)
     change, request = home.start(FORWARD), home.request()
-    assert not home.verify(FORWARD, change).values[SEND_AGAIN]
+    assert not home.verify(FORWARD, change).send_again
     home.clock.sleep(1)
-    assert home.verify(FORWARD, change).values[SEND_AGAIN]
+    assert home.verify(FORWARD, change).send_again
     assert FORWARD.observe(change.ref, home.context(), attempted=True).object is None
     home.start(FORWARD)
     assert (home.request(), home.pod("source")["metadata"]["annotations"][MARK]) == (request, "3.1#3")
     home.answer(phase="scan")
     home.clock.sleep(10)
-    assert not home.verify(FORWARD, change).values[SEND_AGAIN]
+    assert not home.verify(FORWARD, change).send_again
 
 
 def test_pod_of_another_journal_is_refused(home: Home) -> None:
@@ -202,7 +202,7 @@ def test_failed_pod_is_reported_and_replaced_by_the_next_attempt(home: Home, sid
     assert home.verify(FORWARD, change).verdict == "not-yet"
     home.pod(side)["status"] = status
     result = home.verify(FORWARD, change)
-    assert (result.verdict, bool(result.values.get(SEND_AGAIN))) == ("block", is_repeated)
+    assert (result.verdict, bool(result.send_again)) == ("block", is_repeated)
     assert result.message.startswith(f"its Pod on {'K3s' if side == 'source' else 'Talos'} {reason}")
     assert change.compare(FORWARD.observe(change.ref, home.context(), attempted=True)) == "before"
     home.start(FORWARD)
@@ -213,7 +213,7 @@ def test_error_of_a_pass_ends_the_step_and_the_next_attempt_has_another_id(home:
     change = home.start(FORWARD)
     home.answer(error="The volume has 5 bytes free", reason="no-room")
     result = home.verify(FORWARD, change)
-    assert (result.verdict, result.values.get(SEND_AGAIN)) == ("block", None)
+    assert (result.verdict, result.send_again) == ("block", None)
     assert result.message.startswith("The volume has 5 bytes free. Free some disk space on Talos")
     home.start(FORWARD)
     assert home.verify(FORWARD, change).verdict == "not-yet"
@@ -288,7 +288,7 @@ def test_node_that_serves_the_log_of_the_sender_has_responded(home: Home, log_st
     home.start(FIRST)
     home.clusters["source"].log_status = log_status
     context = home.context()
-    context.observations["nodes:source"] = ["node"]
+    context.state(NodesOfApp, "source").names.add("node")
     assert app_pods(context, "source") == []
     assert nodes_responded(context, "source").verdict == verdict
 
@@ -385,7 +385,7 @@ def test_pod_that_is_lost_just_before_a_reminder_is_reported(home: Home) -> None
     home.pod("source")["status"] = {"phase": "Running"}
     home.verify(FORWARD, change)
     home.clock.sleep(1)
-    assert home.verify(FORWARD, change).values[SEND_AGAIN]
+    assert home.verify(FORWARD, change).send_again
     del home.clusters["target"].objects[Pass(APP, APP, "source", "last").pod("target")]
     home.start(FORWARD)
     assert home.verify(FORWARD, change).message == "its Pod on Talos was deleted"

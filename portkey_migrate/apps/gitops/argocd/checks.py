@@ -154,10 +154,13 @@ def _restore_by(application: Mapping[str, Any]) -> CheckResult | None:
     return block(what, "take that out of the revision that Talos follows, and leave the PVC as it is", cluster="target") if names else None
 
 
+class _FirstSeenPaused(dict[tuple[str, str], float]):
+    """The side and the name of an Application → when its pause was first seen."""
+
+
 @check(scenario="pause-reverted", when="moving", timeout=30.0, sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal")
 def gitops_stays_paused(context: Context) -> CheckResult:
     """Sync is still paused after two seconds. An ApplicationSet that reverts the pause would have done so by then."""
-    began = context.clock.monotonic()
     # On the target, sync is paused from before `prepared` until `committed`. On the source, this move pauses it. There it is not checked during a
     # rollback, because an operator who follows the rollback runbook can have resumed it.
     names = inventory_of(context).applications
@@ -165,6 +168,8 @@ def gitops_stays_paused(context: Context) -> CheckResult:
     paused += [("source", name) for name in names if f"pause-sync:source/{name}" in context.changes and not context.rolling_back]
     if not paused:
         return ok("this move has paused no sync", cluster="both")
+    began = context.clock.monotonic()
+    first_seen = context.state(_FirstSeenPaused)
     for side, name in paused:
         application = _applications(context, side)[name]
         if application is None and not context.rolling_back:  # what was deleted cannot start the app again
@@ -174,9 +179,8 @@ def gitops_stays_paused(context: Context) -> CheckResult:
             return block(
                 f"the sync pause of Application {name} on {CLUSTERS[side]} was reverted", _COMMIT, value=automated, threshold=None, cluster=side
             )
-        context.observations.setdefault(f"paused since:{side}/{name}", began)
-    since = max(value for key, value in context.observations.items() if key.startswith("paused since:"))
-    seconds = began - since
+        first_seen.setdefault((side, name), began)
+    seconds = began - max(first_seen.values())
     values: dict[str, Any] = {"value": round(seconds, 1), "threshold": _PAUSE_CONFIRMED_AFTER, "cluster": "both"}
     if seconds < _PAUSE_CONFIRMED_AFTER:
         return not_yet(f"paused for {seconds:.1f} s", waits_for="a possible revert by the ApplicationSet", **values)

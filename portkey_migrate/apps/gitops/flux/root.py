@@ -44,10 +44,7 @@ _TYPICAL = (
 
 def _folder(context: Context) -> FluxFolder:
     """It is made from all objects of K3s, so the steps of one command share it."""
-    if "Flux' folder" not in context.observations:
-        context.observations["Flux' folder"] = FluxFolder(folder_request(context, FOLDER_KINDS, is_live=True))
-    folder: FluxFolder = context.observations["Flux' folder"]
-    return folder
+    return FluxFolder(folder_request(context, FOLDER_KINDS, is_live=True))
 
 
 class FetchSource(StepOnTalos):
@@ -73,7 +70,7 @@ class MakeRoot(StepOnTalos):
         return [*super().possible_calls(context), *(("list", Ref("target", kind, "", "")) for kind in (*FOLDER_KINDS, "ConfigMap"))]
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        folder = _folder(context).build()
+        folder = context.once(_folder).build()
         if folder is None or (observed.object is not None and not value_at(observed.object, MADE_BY_FIELD)):
             raise Blocked(f"Talos has a Kustomization {ROOT} that `migrate` has not created", why="give that one another name")
         if value_at(observed.object, "spec.path") == folder.root["spec"]["path"]:
@@ -94,7 +91,7 @@ class GiveInlineSettings(StepOnTalos):
         return {_REQUESTED: context.key, **({MADE_BY_FIELD: context.key} if observed.object is None else {})}
 
     def sent_only(self, context: Context) -> Fields:
-        folder = _folder(context)
+        folder = context.once(_folder)
         moving = next((moving for moving in folder.moving.values() if moving.key_on_talos.ref("target") == self.ref(context)), None)
         if moving is not None and (changed := folder.changed_inline_fields(moving)):
             what = f"Kustomization {self.object} differs between the clusters in {listed(changed)}, so this would change what runs on Talos"

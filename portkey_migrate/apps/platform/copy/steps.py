@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.copies.cluster_ips import fix_for_cluster_ip, with_cluster_ip
 from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of, removed_fields
 from portkey_migrate.apps.copies.node_ports import fix_for_node_port, require_free_node_ports, with_node_ports
-from portkey_migrate.apps.copies.platform_records import COPY_STEP, Drift, Records, drift_of_copy, is_fixed, read_records, with_record
+from portkey_migrate.apps.copies.platform_records import COPY_STEP, Drift, drift_of_copy, is_fixed, read_records, with_record
 from portkey_migrate.apps.local_time.copies import zone_of_schedule
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.objects.namespace import MakeNamespace
@@ -38,8 +38,10 @@ _ANNOTATIONS = "metadata.annotations."
 _AUTHORITIES = ("spec.conversion.webhook.clientConfig.caBundle", "spec.caBundle")
 #: What binds a PVC or a PV to the other one on K3s.
 _BINDING = ("spec.volumeName", "spec.selector", "spec.dataSource", "spec.claimRef")
-#: In `Context.observations`: the objects that the current step has read.
-_READ = "objects of the step"
+
+
+class _ObjectsOfStep(dict[Ref, Object | None]):
+    """The objects that the current step has read."""
 
 
 class OfPlatform(StepOnTalos):
@@ -83,13 +85,14 @@ class CopyOfTask(Step):
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """It reads each object once for an attempt, because a CRD can have a megabyte."""
         observed = context.get(ref)
-        context.observations[_READ] = {ref: observed.object}
+        context.forget(_ObjectsOfStep)
+        context.state(_ObjectsOfStep)[ref] = observed.object
         return observed
 
     def as_read(self, side: str, context: Context) -> Object | None:
         """The original or the copy."""
         ref = self.key.ref(side)
-        read: dict[Ref, Object | None] = context.observations.setdefault(_READ, {})
+        read = context.state(_ObjectsOfStep)
         if ref not in read:
             read[ref] = context.get(ref).object
         return read[ref]
@@ -99,7 +102,7 @@ class CopyOfTask(Step):
             if self.key.kind == "Service":
                 require_free_node_ports(self.ref(context), context)
             return {MADE_BY_FIELD: context.key} if self.as_read("source", context) is not None else None
-        records = records_of_earlier_runs(context)
+        records = context.once(read_records)  # a step needs only those of earlier runs
         lacks_its_record = self.key in records.unrecorded and value_at(observed.object, MADE_BY_FIELD)
         is_new = lacks_its_record or (self.key not in records.copies and is_still_to_copy(observed.object))
         return {MARK_FIELD: context.key} if is_new or drift_of_copy(self.key, records, context) is Drift.OUTDATED else {}
@@ -174,14 +177,6 @@ class CopyAsItRuns(OfPlatform, CopyOfTask):
     def fix_for(self, refusal: SendRefused) -> Fixes:
         other = f"correct it on K3s, create this object on Talos yourself, or add {self.key.as_in_plans} to `leave-behind.objects`"
         return super().fix_for(refusal) or other
-
-
-def records_of_earlier_runs(context: Context) -> Records:
-    """The steps of one run need only these, so they are read once."""
-    if Records.__name__ not in context.observations:
-        context.observations[Records.__name__] = read_records(context)
-    records: Records = context.observations[Records.__name__]
-    return records
 
 
 class ReturnFieldsOfDefinition(ReturnFields):

@@ -1,4 +1,4 @@
-"""Keeps `python -m portkey_migrate.volumes.volume_copy` working, which the manual of earlier releases offered."""
+"""The recovery command `python -m portkey_migrate.volumes.volume_copy` of docs/trouble/rollback.md."""
 
 import sys
 

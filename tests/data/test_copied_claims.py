@@ -79,15 +79,10 @@ def test_copy_is_protected_when_it_is_filled_and_again_before_flux_resumes(strat
 
 
 @pytest.mark.parametrize("step", [RETAIN, KEEP])
-def test_role_of_an_earlier_move_needs_no_patch_and_gets_the_command(step):
+def test_move_that_has_made_its_first_copy_needs_to_patch_it(step):
     context = context_of([claim_on_k3s(OF_FLUX, **STATED)], copy_on_talos())
+    context.changes = {"copy-first:source/data": Change(Ref("", "", "", ""), None, {})}
     assert "patch" in dict(step.possible_calls(context))
-    context.changes, context.systems["target"].allows_patches = {"copy-first:source/data": Change(Ref("", "", "", ""), None, {})}, False
-    change = change_of(step, context)
-    result = step.verify(change, context)
-    assert (step.possible_calls(context), change.is_noop, result.verdict, "patch persistentvolume" in result.fix) == ([], True, "block", True)
-    context.migration.is_down = lambda: True
-    assert step.verify(change, context).verdict == "warn"
 
 
 def test_commit_looks_at_the_claims_of_other_apps_of_its_kustomization():

@@ -28,7 +28,7 @@ class Estimate(NamedTuple):
 
     @classmethod
     def from_values(cls, values: Mapping[str, Any]) -> Estimate | None:
-        """None: the result has only the text, as those of relocations and of earlier releases."""
+        """None: the result has only the text, as that of a relocation."""
         return cls([Part(*part) for part in values[_PARTS]], values[_NEEDS_HANDS]) if _PARTS in values else None
 
     def values(self) -> dict[str, Any]:

@@ -77,8 +77,7 @@ class PostgresClusters(HelperPods, System):
             keeps_data = change.sent_only["keeps_volumes"] and not postgres.is_replica(self.systems[cluster.system].read(cluster).object)
             if not keeps_data:  # this frees room
                 self._empty(cluster, token, keeps_data=False)
-            if change.sent_only.get("tries_room"):
-                self._try_room(cluster, key, token)
+            self._try_room(cluster, key, token)
             if keeps_data:
                 self._empty(cluster, token, keeps_data=True)
             self._own_services(cluster, token)
@@ -113,8 +112,7 @@ class PostgresClusters(HelperPods, System):
             return {name: int(size) for name, size in (line.rsplit("|", 1) for line in answer.split("\n"))}
 
     def _has_trial_pod(self, cluster: Ref) -> bool:
-        """The role for a move of an earlier release can list Pods, but may lack `get`."""
-        return any(pod["metadata"]["name"] == trial_pod(cluster).name for pod in self.systems[cluster.system].list("Pod", cluster.namespace)[0])
+        return self.systems[cluster.system].read(trial_pod(cluster)).object is not None
 
     def _empty(self, cluster: Ref, token: str, *, keeps_data: bool) -> None:
         """Leaves a cluster as it was when it was created. `keeps_data`: its volumes stay, without their claims."""

@@ -1,6 +1,6 @@
 """The store of a volume: a claim beside it that gets what copies replace or delete. No app mounts it (docs/decisions/0075).
 
-The first copy that keeps files creates it, and later ones use it again. No recipe names it, so the stored recipes of earlier releases get one too.
+The first copy that keeps files creates it, and later ones use it again. No recipe names it.
 """
 
 import math

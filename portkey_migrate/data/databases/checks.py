@@ -3,7 +3,6 @@
 A database that starts without its volume creates an empty one.
 """
 
-from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.core.checks import WITH_DATA, check
@@ -14,37 +13,15 @@ from portkey_migrate.core.model import CLUSTERS, Database
 from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
-from portkey_migrate.data.databases.servers import DUMP, databases_of, place_of, pod_of
+from portkey_migrate.data.databases.counts import COUNTED, count_again, count_rows
+from portkey_migrate.data.databases.servers import DUMP, databases_of, place_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
-COUNTED = "rows-are-counted"
 _COLD_TIMEOUT = 300.0  # seconds; a server that has just started reads all tables from its disk
 _PATIENCE = 30.0  # seconds for which a rollback waits for a count; less than the limit of that check, so that the rollback ends
 _SHOWN = 5  # names in a message
 _USUAL = 0.99  # part of its rows that a table has at least after a normal start
-
-
-def count_rows(context: Context, side: str, **limits: float) -> dict[str, int]:
-    """The rows of each table of all databases of the app, and what `count` in the plan names. `timeout`: in seconds for each of them."""
-    rows = {
-        f"{database.member}/{database.container} {table}": rows
-        for database in inventory_of(context).databases
-        if side == "target" or not _is_left_behind(context, database)
-        for table, rows in databases_of(context).rows(place_of(context, side, database.member, database.container), **limits).items()
-    }
-    for what, one in context.app.count.items() if context.app is not None else ():
-        rows[what] = databases_of(context).lines(pod_of(context, side, one.member), file=one.file, text=one.text, **limits)
-    return rows
-
-
-def _is_left_behind(context: Context, database: Database) -> bool:
-    """Whether the plan lets the data folder of a server end with its Pod. Then no row has to arrive."""
-    workload, entries = f"{database.namespace}/{database.member.rpartition('/')[2]}:", context.plan.pod_files_left_behind
-    if not any(entry.startswith(workload) for entry in entries):
-        return False
-    folder = databases_of(context).login(place_of(context, "source", database.member, database.container)).get("folder")
-    return f"{workload}{folder}" in entries
 
 
 @check(
@@ -139,7 +116,7 @@ def _compare_rows(context: Context, side: str) -> CheckResult:
         return unknown("the rows on K3s were not counted", cluster=side)
     before: dict[str, int] = dict(recorded.values["rows"])
     try:
-        now = as_counted(count_rows(context, side, timeout=_COLD_TIMEOUT), before)
+        now = count_again(context, side, before, timeout=_COLD_TIMEOUT)
     except (Unreachable, Blocked) as error:
         return not_yet(_with_reason(error), waits_for="the database to answer", cluster=side).normal_for(20)
     fewer = [table for table, rows in before.items() if now.get(table, -1) < rows]
@@ -161,16 +138,6 @@ def _compare_rows(context: Context, side: str) -> CheckResult:
     rows_now, rows_before = (sum(rows[table] for table in tables) for rows in (now, before))
     parts = [f"{rows_now:,} rows in {count(len(tables), 'table')} (before: {rows_before:,})"] if tables else []
     return ok(f"complete: {listed([*parts, *(f'{now[what]} {what}' for what in before if what in named)], _SHOWN) or 'no table'}", **values)
-
-
-def as_counted(now: Mapping[str, int], before: Mapping[str, int]) -> dict[str, int]:
-    """The rows under the names of the earlier count. Earlier releases have counted one database of PostgreSQL, and left out its name."""
-    rows: dict[str, int] = {}
-    for table, number in now.items():
-        without_database = f"{_server(table)} {table.partition(' ')[2].partition('/')[2]}"
-        name = without_database if table not in before and without_database in before else table
-        rows[name] = max(number, rows.get(name, 0))
-    return rows
 
 
 def _server(table: str) -> str:

@@ -3,6 +3,7 @@
 Most fields of a claim cannot change, so a deployer that finds a difference fails for ever, or deletes the claim.
 """
 
+import json
 from collections.abc import Iterator
 from contextlib import suppress
 
@@ -13,7 +14,7 @@ from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX, is_default_class
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.hints import Fix, file_lines
-from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Volume, escape_key, value_at
+from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Volume, escape_key, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
@@ -69,6 +70,12 @@ class KeepFromFlux(ProtectCopy):
             return {}
         may_differ = original is None or (deployer_of(original) and differences(original, copy["spec"], context))
         return {f"metadata.annotations.{escape_key(RECONCILE)}": "disabled"} if may_differ else {}
+
+    def command(self, context: Context) -> str:
+        """The command with which the operator can make the change. It is empty if nothing has to change."""
+        patch = unflatten(self.desired(context.get(self.ref(context)), context))
+        words = ["patch", CLAIM.lower(), self.claim, "--type=merge", "-p", json.dumps(patch)]
+        return KUBECTL.line(context, "target", self.namespace, *words) if patch else ""
 
 
 @check(

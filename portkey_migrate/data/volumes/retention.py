@@ -1,24 +1,20 @@
 """Retains each volume that a move fills on Talos, so that its data outlives a deleted claim. The volume remembers its own policy."""
 
-import json
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_owned
-from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, unflatten, value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, warn
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY
-from portkey_migrate.systems.kube import kube_of
-from portkey_migrate.systems.kube.clients import KUBECTL
 
 OWN_POLICY = f"metadata.annotations.{escape_key('portkey-migrate.io/reclaim-policy')}"
 
 
 class ProtectCopy(Step):
-    """Patches a claim on Talos or its volume. The role for a move of an earlier release may not allow that: then the operator has to."""
+    """Patches a claim on Talos or its volume."""
 
     on_rollback = OnRollback.NOTHING
     patched_kind: ClassVar[str]
@@ -26,31 +22,15 @@ class ProtectCopy(Step):
     claim: str
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        done = {name.partition(":")[0] for name, change in context.changes.items() if not change.is_noop}
-        is_earlier_move = "copy-first" in done and self.kind not in done
-        return [] if is_earlier_move else [(verb, Ref("target", self.patched_kind, "", "")) for verb in self.verbs]
+        return [(verb, Ref("target", self.patched_kind, "", "")) for verb in self.verbs]
 
     def first_change(self, observed: Observation, context: Context) -> Change:
-        change = super().first_change(observed, context)
         if observed.object is None or observed.deleting:
-            return Change(change.ref, None, None)
-        is_possible = change.is_noop or kube_of(context, "target").can_i(verb="patch", kind=self.patched_kind, namespace=self.namespace)["allowed"]
-        return change if is_possible else Change(change.ref, {}, {})
+            return Change(self.ref(context), None, None)
+        return super().first_change(observed, context)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        if not change.is_noop:
-            return super().verify(change, context)
-        if change.after is not None and (command := self.command(context)):
-            verdict = warn if context.rolling_back or context.migration.is_down() else block  # the commit has this step again
-            return verdict(f"{change.ref} is not protected, because `migrate` may not patch it", Fix(to_copy=command))
-        return ok("nothing has to change")
-
-    def command(self, context: Context) -> str:
-        """The command with which the operator can make the change. It is empty if nothing has to change."""
-        ref = self.ref(context)
-        patch = unflatten(self.desired(context.get(ref), context) or {})
-        words = ["patch", ref.kind.lower(), ref.name, "--type=merge", "-p", json.dumps(patch)]
-        return KUBECTL.line(context, "target", ref.namespace, *words) if patch else ""
+        return ok("nothing has to change") if change.is_noop else super().verify(change, context)
 
 
 class RetainCopy(ProtectCopy):
@@ -87,7 +67,7 @@ class RetainCopy(ProtectCopy):
 class ReleaseCopy(RetainCopy):
     """In a rollback, gives a volume its own policy back, so that it ends with its claim.
 
-    It is no undo, because the move of an earlier release gets `RetainCopy` in a transition whose rollback keeps the volume.
+    It is no undo, because a volume that has lost its PVC stays retained if Talos has written to it.
     """
 
     kind = "release-copy"

@@ -222,7 +222,7 @@ def _access_of(volume: Volume, members: Collection[str], accesses: FolderAccesse
 
 
 def _are_alike(own: Access, other: Access) -> bool:
-    """Whether both are `hostPath` mounts, local claims or claims on a share. Each release has refused these, also if they only read."""
+    """Whether both are `hostPath` mounts, local claims or claims on a share. The plan can join or separate these, so even a reader is refused."""
     return own.key == other.key and bool(own.share) == bool(other.share)
 
 

@@ -16,7 +16,7 @@ from portkey_migrate.data.relocation import checks, way_back
 from portkey_migrate.data.relocation.placement import silent_machines
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.moves.control import failed_moves
-from portkey_migrate.moves.earlier_releases import relocations as of_0_4_0
+from portkey_migrate.moves.earlier_releases.relocations import load_relocations
 from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.moves.rollback.relocations import DONE, TODO, BegunRelocations
 from portkey_migrate.moves.rollback.waivers import WITHOUT_COPY
@@ -45,7 +45,7 @@ class RelocationRollbacks:
         return self._subjects.find(self.id)
 
     def _begun(self) -> BegunRelocations:
-        return BegunRelocations(self._subjects, self._subject)
+        return load_relocations(self._subjects, self._subject)
 
     # ---- commands ----
 
@@ -65,7 +65,7 @@ class RelocationRollbacks:
         to_old_files = without_copy or way_back.has_lost_its_node(begun.first, begun.context)
         if open_ is None or open_.direction == "forward":
             return self._begin(begun, to_old_files=to_old_files)
-        if self._is_replaced(open_, begun, to_old_files=to_old_files):
+        if begun.replaces(open_, to_old_files=to_old_files):
             return self._replace(open_, begun, to_old_files=to_old_files)
         self._resume(open_, begun)
         return open_ if open_.reaches == TODO else self.roll_back(without_copy=without_copy)
@@ -92,16 +92,6 @@ class RelocationRollbacks:
         back = ReturnVolumes(self._life, self._subject, TODO, self.execution, self._fail, _REQUESTED, (), begun, to_old_files, is_agreed)
         self.fire(back)
         return back.transition
-
-    def _is_replaced(self, open_: Transition, begun: BegunRelocations, *, to_old_files: bool) -> bool:
-        """A rollback that has all files on the old node ends with them, unless the app has already been started there."""
-        if of_0_4_0.is_of_that_release(self._subjects.journal.rows(open_.id)):
-            return True
-        last = begun.all[-1]
-        if not to_old_files or not last.is_rollback or begun.is_switching():
-            return False
-        goes_to_old_files = len(last.copied) < len(last.volumes)
-        return open_.reaches == DONE or (not goes_to_old_files and (begun.has_copies_left(open_) or begun.may_have_started(last)))
 
     def _replace(self, open_: Transition, begun: BegunRelocations, *, to_old_files: bool) -> Transition:
         try:

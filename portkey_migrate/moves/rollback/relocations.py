@@ -28,7 +28,6 @@ from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.journal.to_undo import transitions_to_undo
 from portkey_migrate.moves import kinds
-from portkey_migrate.moves.earlier_releases import relocations as of_0_4_0
 from portkey_migrate.moves.rollback.without_talos import target_has_ended
 from portkey_migrate.moves.state_machines.task import STATES
 from portkey_migrate.moves.subjects.subjects import Subjects
@@ -84,8 +83,6 @@ class BegunRelocations:
     @property
     def old_files(self) -> str:
         """The end of a sentence about the files in the old directories."""
-        if of_0_4_0.needs_new_directories([*self._rows(self.first)][1:]):
-            return ", some of which an unfinished copy back has replaced, so that the app may refuse them"
         stopped = self._moves[0].down_from
         return f" on {stopped:%Y-%m-%d at %H:%M} UTC" if stopped is not None else ""
 
@@ -110,9 +107,7 @@ class BegunRelocations:
 
     def may_have_started(self, relocation: Relocation) -> bool:
         """Whether the app can have written to its new directories. The cluster is asked too, because a restored journal may not know that."""
-        rows, *later = self._rows(relocation)
-        if (known := of_0_4_0.needs_new_directories(later)) is not None:
-            return known
+        rows = next(self._rows(relocation))
         after_the_switch = dropwhile(lambda row: _kind(row) != BindAgain.kind, rows)
         if any(row.attempt and _kind(row) == SwitchFence.kind for row in after_the_switch):
             return True
@@ -132,6 +127,14 @@ class BegunRelocations:
         own = [volume for volume in last.volumes if has_its_volume(last, volume, self.context)]
         seen = [self.context.get(Folder(last, volume, "old").volume_of_app) for volume in own]
         return any(volume.object is None or volume.deleting for volume in seen)
+
+    def replaces(self, rollback: Transition, *, to_old_files: bool) -> bool:
+        """Whether a new rollback replaces the open one. One that has all files on the old node ends with them, unless the app has started there."""
+        last = self.all[-1]
+        if not to_old_files or not last.is_rollback or self.is_switching():
+            return False
+        goes_to_old_files = len(last.copied) < len(last.volumes)
+        return rollback.reaches == DONE or (not goes_to_old_files and (self.has_copies_left(rollback) or self.may_have_started(last)))
 
     # ---- the ways ----
 
@@ -161,9 +164,7 @@ class BegunRelocations:
         has_started = self.may_have_started(last)
         is_home = has_started == last.is_rollback
         ended = self.all if is_home else self.all[1:]
-        kept = self._all_kept(self.all)
-        if not has_started and not of_0_4_0.goes_without_copy([*self._rows(last)][1:]):
-            del kept[last.own_name, "new"]
+        kept = self._all_kept(self.all) if has_started else self._kept_without_start(last)
         items = [
             *(EndUsers(namespace, only_waits=True) for namespace in last.namespaces),
             *(() if has_started else self._switch_back(last)),
@@ -183,6 +184,12 @@ class BegunRelocations:
         for relocation in relocations:
             kept[relocation.own_name, "old"] = _NEWER_FILES if relocation.is_rollback else _OLD_FILES
             kept[relocation.own_name, "new"] = _NEWER_FILES
+        return kept
+
+    def _kept_without_start(self, last: Relocation) -> dict[tuple[str, Age], str]:
+        """New directories with which the app has not started have only copies."""
+        kept = self._all_kept(self.all)
+        del kept[last.own_name, "new"]
         return kept
 
     def _switch_back(self, relocation: Relocation) -> list[Item]:

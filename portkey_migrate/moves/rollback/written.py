@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.results import CheckResult, ok, skip
-from portkey_migrate.data.databases.checks import COUNTED, as_counted, count_rows
+from portkey_migrate.data.databases.counts import COUNTED, count_again
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves.recorded.rollback_rows import is_switchover
 from portkey_migrate.moves.subjects.subjects import Subjects
@@ -75,7 +75,7 @@ def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
         return
     before: dict[str, int] = dict(counted.values["rows"])
     try:
-        now = as_counted(count_rows(context, "target", timeout=_QUERY_TIMEOUT), before)
+        now = count_again(context, "target", before, timeout=_QUERY_TIMEOUT)
     except (MigrateError, KeyError) as error:
         yield Part(f"database rows ({error})")
         return

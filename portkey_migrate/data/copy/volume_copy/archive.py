@@ -44,7 +44,7 @@ def pack(name: str, output: PassLog) -> dict[str, Any]:
 
 
 def hand_over(name: str, store: str) -> bool:
-    """Moves an archive and its large files to the store, if that has room. A copy has one if an earlier release has begun it."""
+    """Moves an archive and its large files to the store, if that has room. A copy has one if it began without a store."""
     if not name.endswith(".tar"):
         return False
     root = os.stat(ROOT)

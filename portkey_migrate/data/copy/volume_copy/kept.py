@@ -10,7 +10,6 @@ The *originals* are the entries that the volume had before the first change. The
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import secrets
 import shutil
@@ -19,17 +18,16 @@ import stat
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
-from . import disk, unfinished
+from . import disk, earlier_releases, unfinished
 from .errors import KEPT_IS_MISSING, CopyError
 from .index import DEVICE, INODE, Index
 from .places import INCOMPLETE, Places, copy, copy_together, has_room_for, move
 from .saved_blocks import SavedBlocks
-from .tree import KEEPING, KEPT, KEPT_BESIDE_DATABASES, ROOT, WORK, Metadata, key_of, path_of, set_metadata
+from .tree import KEEPING, ROOT, WORK, Metadata, key_of, path_of, set_metadata
 
 _ORIGINALS = f"{WORK}/originals"
 _ELSEWHERE = f"{WORK}/elsewhere"  # a line with the name of each folder in another volume
 _RESERVE = f"{WORK}/reserve"
-_LIST_OF_EARLIER_RELEASES = f"{WORK}/before"
 _SCHEMA = "CREATE TABLE {0}originals (key PRIMARY KEY, meta, first, inode) WITHOUT ROWID; CREATE TABLE {0}about (folder, by_inode);"
 BLOCKS, ARRIVED = b"-blocks", b"-arrived"
 #: The key of a text among the kept files. Links would not do: `kubectl cp` skips a symlink, and makes an empty file of a hard link.
@@ -90,7 +88,7 @@ class Kept:
     @classmethod
     def load(cls, state: str, places: Places, *, is_given_up: bool = False) -> Kept | None:
         """That of an earlier pass of the same copy."""
-        if os.path.exists(_LIST_OF_EARLIER_RELEASES) and not os.path.exists(_ORIGINALS):
+        if os.path.exists(earlier_releases.LIST) and not os.path.exists(_ORIGINALS):
             _convert(state)
         return cls(places, is_given_up=is_given_up) if os.path.exists(_ORIGINALS) else None
 
@@ -129,7 +127,7 @@ class Kept:
         disk.remove(_ELSEWHERE.encode())
         self.delete_folders()
         self.close()
-        for file in (_LIST_OF_EARLIER_RELEASES, _ORIGINALS, _RESERVE):
+        for file in (earlier_releases.LIST, _ORIGINALS, _RESERVE):
             disk.remove(file.encode())
 
     def bytes_on_own_disk(self) -> int:
@@ -327,22 +325,9 @@ def _new_list(state: str) -> Iterator[str]:
 
 
 def _convert(state: str) -> None:
-    """Earlier releases listed the originals as JSON, without their inodes."""
-    with open(_LIST_OF_EARLIER_RELEASES, "rb") as earlier:
-        before = json.load(earlier)
-    kinds = {"folder": stat.S_IFDIR, "file": stat.S_IFREG, "symlink": stat.S_IFLNK, "fifo": stat.S_IFIFO, "hardlink": stat.S_IFREG}
-
-    def key(path: str) -> bytes:
-        return ROOT if path == "." else key_of(os.fsencode(f"./{path}"))
-
+    folder, originals = earlier_releases.read_list()
     with _new_list(state) as file, contextlib.closing(sqlite3.connect(file)) as database:
         database.executescript(_SCHEMA.format(""))
-        for path, kind, mode, uid, gid, mtime, size, link, attributes in before["entries"]:
-            values = {name: value.encode("latin-1") for name, value in attributes.items()}
-            metadata = Metadata(kinds[kind] | mode, uid, gid, mtime, size, os.fsencode(link) if kind == "symlink" else b"", values)
-            database.execute(
-                "INSERT INTO originals VALUES (?, ?, ?, NULL)", (key(path), metadata.packed(), key(link) if kind == "hardlink" else None)
-            )
-        top = KEPT_BESIDE_DATABASES if any(entry[0] == "ibdata1" for entry in before["entries"]) else KEPT
-        database.execute("INSERT INTO about VALUES (?, 0)", (f"{top}/{before['name']}",))
+        database.executemany("INSERT INTO originals VALUES (?, ?, ?, NULL)", originals)
+        database.execute("INSERT INTO about VALUES (?, 0)", (folder,))
         database.commit()

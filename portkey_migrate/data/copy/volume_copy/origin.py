@@ -78,7 +78,7 @@ def read_mark() -> str:
 
 
 def read_proof() -> Proof | None:
-    """None for a volume without a mark, and for the mark of an earlier release."""
+    """None for a volume without a mark, and for a mark without a proof, such as one that was passed on."""
     try:
         here, there = (min(max(int(word), 0), 1 << 62) for word in _first_lines()[1].split())
     except ValueError:

@@ -43,7 +43,11 @@ def restore(state: str, places: Places) -> dict[str, Any]:
             disk.replace_text(_RETURNING, "")
             disk.sync_names(WORK.encode())
         for original in kept.originals():
-            _bring_back(kept, original)
+            if original.first is None:
+                _bring_back(kept, original)
+        for original in kept.originals():
+            if original.first is not None:
+                _link(path_of(original.first), path_of(original.key))
         root = Metadata.unpack(next(kept.originals()).meta)
         for original in kept.originals():
             path, metadata = path_of(original.key), Metadata.unpack(original.meta)
@@ -85,8 +89,6 @@ def _bring_back(kept: Kept, original: Original) -> None:
     path, metadata = path_of(original.key), Metadata.unpack(original.meta)
     if stat.S_ISDIR(metadata.mode):
         os.makedirs(path, exist_ok=True)
-    elif original.first:
-        _link(kept, path_of(original.first), original)
     else:
         _return_file(kept, original)
         if saved := kept.find(original.key, BLOCKS):
@@ -105,12 +107,7 @@ def _return_file(kept: Kept, original: Original) -> None:
         move(source, path)
 
 
-def _link(kept: Kept, first: bytes, original: Original) -> None:
-    """In the list of an earlier release, the first name can come later."""
-    path = path_of(original.key)
-    if not os.path.lexists(first) and (listed := kept.listed(original.first or b"")):
-        os.makedirs(os.path.dirname(first), exist_ok=True)
-        _return_file(kept, listed)
+def _link(first: bytes, path: bytes) -> None:
     if not os.path.lexists(path) or not os.path.samestat(os.lstat(path), os.lstat(first)):
         disk.remove(path)
         os.link(first, path, follow_symlinks=False)

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import os
 
-from . import disk
+from . import disk, earlier_releases
 from .tree import ROOT, SCRATCH, WORK, Metadata
 
 _NOTE = f"{WORK}/README"
 _TEXT = "A copy to this volume is not complete, so its files do not belong together. Do not start an app on it. See: migrate status\n"
-_INCOMING_OF_EARLIER_RELEASES = f"{WORK}/incoming".encode()
 #: Tells a copy that has kept files from its start from one that began without.
 UNTOUCHED = f"{WORK}/untouched"
 
@@ -24,7 +23,7 @@ def mark(*, keeps: bool) -> None:
     if keeps and not os.listdir(WORK):
         os.mkdir(UNTOUCHED)
     if not os.path.exists(_NOTE):
-        disk.remove(_INCOMING_OF_EARLIER_RELEASES)
+        disk.remove(earlier_releases.INCOMING)
         disk.replace_text(_NOTE, _TEXT)
         disk.sync_names(WORK.encode())
         disk.sync_names(ROOT)

@@ -1,0 +1,1 @@
+"""What only the moves of earlier releases need for their data."""

@@ -7,14 +7,13 @@ proves a backup. The status contains the last 1024 bytes of the log.
 import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime
-from http import HTTPStatus
 from typing import Any
 
 from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX, MADE_BY_FIELD
-from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
+from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
@@ -88,15 +87,8 @@ def replication_sources(context: Context, side: str, namespace: str) -> Sequence
     """
     try:
         return context.list(side, "ReplicationSource", namespace)
-    except NotServed as missing:
-        try:
-            definition = context.get(Ref(side, "CustomResourceDefinition", "", _DEFINITION)).object
-        except Unreachable as error:
-            if error.status != HTTPStatus.FORBIDDEN:
-                raise
-            missing.why = f"{missing.why}. If you do not use it, apply the roles that `migrate roles` prints"
-            raise missing from None
-        if definition is not None:
+    except NotServed:
+        if context.get(Ref(side, "CustomResourceDefinition", "", _DEFINITION)).object is not None:
             raise
         return ()
 

@@ -20,7 +20,6 @@ from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.writers import BY_HAND, CERT_MANAGER, SEALED_SECRETS, Values, is_credential, values_of, writer_of
 from portkey_migrate.inspection.workloads.images import digest
 from portkey_migrate.journal.to_undo import in_effect
-from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.answers.closed_routes import was_closed
 lazy from portkey_migrate.journal.queries import Queries
 
@@ -34,7 +33,7 @@ class Difference(NamedTuple):
     remedy: str = ""  # "": a rollback need not ask
     carry: CarrySetting | None = None
     is_image: bool = False
-    lacks_permission: bool = False  # the role of an earlier release never stops a rollback, so this is only a warning
+    lacks_permission: bool = False  # it names kinds that our role may not list
 
 
 class Record:
@@ -160,7 +159,7 @@ class _Comparison:
         name, then, remedy = str(key), self.record.states, SAME_ON_K3S
         changed = f"{key} was changed on Talos{self._differing_fields(key)}"
         old, new = (app.objects(key.kind)[key] for app in self.apps)
-        can_i, assignment = kube_of(self.context, "source").can_i, read_assignment(self.context, self.context.app)
+        assignment = read_assignment(self.context, self.context.app)
         if key.kind == "Secret" and (values_of(old, self.context) is Values.KEPT or (writer_of(old) is CERT_MANAGER and not is_credential(old))):
             obstacle = "each cluster generates its own"
             remedy = "Give K3s its values and annotations first (docs/reference/secrets.md)"
@@ -176,9 +175,6 @@ class _Comparison:
             obstacle = "it already differed from the one on K3s"
         elif old.get("immutable") or old.get("type") != new.get("type"):
             obstacle, remedy = "K3s cannot update it", "Recreate it on K3s first"
-        elif not all(can_i(verb=verb, kind=key.kind, namespace=key.namespace)["allowed"] for verb in ("get", "create", "patch")):
-            text, remedy = f"{changed}, but `migrate` may not change it on K3s", f"{SAME_ON_K3S}, or apply `migrate roles`"
-            return Difference(text, ("target",), "" if self._is_renewed(key) else remedy, lacks_permission=True)
         else:
             return Difference(changed, ("target",), carry=CarrySetting(*key, self.now["source"][name]))
         return Difference(f"{changed}, but {obstacle}", ("target",), "" if self._is_renewed(key) else remedy)

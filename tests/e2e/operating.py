@@ -140,17 +140,11 @@ class Operator:
         path = self.folder / "phases" / file
         path.write_text(yaml.safe_dump(merged(yaml.safe_load(path.read_text()) if path.exists() else {}, change), sort_keys=False))
 
-    def use_printed_roles(self, also=None, sides=("source", "target")):
-        """From now on `migrate` has only the roles that it prints, and of their optional rules the one that lets it copy a role.
-
-        `also`: a command whose optional rules it gets too.
-        """
+    def use_printed_roles(self, sides=("source", "target")):
+        """From now on `migrate` has only the roles that it prints."""
         files = []
         for side, cluster in zip(sides, self.clusters, strict=False):
-            printed = self.start(f"roles {side}", stdout=subprocess.PIPE).communicate()[0]
-            role = re.sub(r"#(  - .*\n)#(.*\n)#(.*escalate.*\n)", r"\1\2\3", printed)
-            if also:
-                role = re.sub(rf"(`{also}`.*\n)((?:#  .*\n)*)", lambda found: found[1] + found[2].replace("#", ""), role)
+            role = self.start(f"roles {side}", stdout=subprocess.PIPE).communicate()[0]
             cluster.kubectl("apply", "--filename=-", stdin=role)
             cluster.kubectl("delete", "clusterrolebinding", "operator", "--ignore-not-found")
             cluster.kubectl("create", "clusterrolebinding", "operator", "--clusterrole=portkey-migrate", "--user=operator")

@@ -37,7 +37,7 @@ NEW_ARGUMENTS = "Deployment/shop/shop was changed on Talos (the clusters differ 
 
 class Cluster:
     def __init__(self, image):
-        self.objects, self.errors, self.allows = {}, {}, True
+        self.objects, self.errors = {}, {}
         self.container = {"name": "web", "image": image, "envFrom": [{"secretRef": {"name": "key"}}]}
         self.pods = {"containers": [self.container], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
         self.spec = self.add("Deployment", "shop", spec={"replicas": 1, "template": {"metadata": {"labels": {"app": "shop"}}, "spec": self.pods}})[
@@ -55,9 +55,6 @@ class Cluster:
 
     def all_objects(self, in_parallel):
         return all_objects(deepcopy([*self.objects.values()]))
-
-    def can_i(self, **_):
-        return {"allowed": self.allows}
 
 
 class Home:
@@ -262,18 +259,6 @@ def test_update_that_guard_has_seen_counts_until_a_rollback(home):
         SimpleNamespace(id=2, purpose=None, leaves="protected", reaches="prepared", direction="back", ended=NOW + timedelta(seconds=60))
     )
     assert home.rollback().warning() == ""
-
-
-def test_role_that_may_not_carry_a_setting_warns_and_only_the_deletion_asks(home):
-    home.move().k3s.allows = False
-    new_password(home.talos)
-    rollback = home.rollback()
-    assert (rollback.warning(), rollback.rows([])) == ("", [])
-    assert (
-        "Warning: Secret/shop/key was changed on Talos (the clusters differ in key key), but `migrate` may not change it on K3s. Make"
-        in home.said[-1]["text"]
-    )
-    assert "this deletes shop on Talos" in home.rollback("planned").warning()
 
 
 @pytest.mark.parametrize("to", ["prepared", "planned"])

@@ -230,17 +230,14 @@ def test_site_lists_each_check(repo: Path) -> None:
 # ---- special cases ----
 
 
-@pytest.mark.parametrize(("is_prepared", "verdict"), [(False, "block"), (True, "warn")])
-def test_missing_permission_for_a_safeguard_blocks_only_a_new_move(clusters, is_prepared, verdict):
+@pytest.mark.parametrize("is_prepared", [False, True])
+def test_missing_permission_for_a_safeguard_blocks(clusters, is_prepared):
     clusters.target.denied.add(("patch", "Deployment"))
     context = clusters.context()
     context.migration.reached = lambda _, state: is_prepared and state == "prepared"
     result = check_by_id("permissions-suffice").run(context)
-    assert result.verdict == verdict
-    assert result.message == (
-        "missing permissions: patch Deployment in speedtest on Talos: without it, a rollback stops where the reply to a scale request was lost; "
-        "patch Deployment in speedtest on Talos: without it, a start in a downtime can need a registry"
-    )
+    assert result.verdict == "block"
+    assert result.message == "missing permissions: patch Deployment in the cluster on Talos; patch Deployment in speedtest on Talos"
 
 
 @pytest.mark.parametrize(

@@ -26,10 +26,9 @@ def with_flux(mounted, state="committed", deployed_by=FLUX):
 
 
 def test_rename_that_talos_has_applied_is_an_obstacle_until_the_plan_accepts_it(monkeypatch):
-    monkeypatch.setattr(obstacles, "not_granted", lambda *_: ())
     monkeypatch.setattr(obstacles, "starting_members", lambda _: ())
     context = with_flux(["files"])
-    (result,) = (found for found in obstacles.obstacles(context, [], may_wait=False) if not found.passes)
+    (result,) = (found for found in obstacles.obstacles(context, may_wait=False) if not found.passes)
     assert "Git replaces PVC data with files" in result.message
     (accepted,) = renamed_claims(replace(context, plan=accepting(context.plan, result.fixes[-1].to_copy)))
     assert accepted.passes

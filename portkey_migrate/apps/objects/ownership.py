@@ -5,12 +5,11 @@ A deployer removes a field only if it has managed it alone, and most refuse to c
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from http import HTTPStatus
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.managed_fields import MANAGERS, Entry, entries_of_others, has_fields_to_return, returned_managers
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, split_path, value_at
 from portkey_migrate.core.model.changes import annotation_path
@@ -49,21 +48,15 @@ class _OfOwnership(Step):
         return ownership.ref_of(self._on(self.side, context))
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        """An app also moves with the role of an earlier release, which lacks some. `optional_permissions` has them."""
-        return [] if context.inventory is not None else [(verb, self._on(self.side, context)) for verb in self.verbs]
+        return [(verb, self._on(self.side, context)) for verb in self.verbs]
 
     def _on(self, side: str, context: Context) -> Ref:
         return Ref(side, self.object_kind, context.names(side).argocd_namespace if self.namespace == IN_ARGO_CD else self.namespace, self.object)
 
     def _read(self, side: str, context: Context) -> Observation:
-        """An object that our role may not read is not one that `migrate` has written."""
         try:
             return context.get(ownership.ref_of(self._on(side, context)))
         except NotServed:
-            return Observation(None)
-        except Unreachable as error:
-            if error.status != HTTPStatus.FORBIDDEN:
-                raise
             return Observation(None)
 
     def _recorded(self, side: str, context: Context) -> Sequence[Entry] | None:
@@ -101,6 +94,10 @@ class ReturnFields(_OfOwnership):
     like: str = "source"  # the side whose object, or its record, has the wanted managers; or `NOBODY`
     at_commit: bool = False
 
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        calls = super().possible_calls(context)
+        return calls if self.like == NOBODY else [*calls, ("get", self._on(self.like, context))]
+
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         changed = (ownership.object_of(change.ref) if change.ref.kind == template.KIND else change.ref for change in recorded_changes.values())
         return any((ref.system, ref.kind, ref.name) == (self.side, self.object_kind, self.object) for ref in changed)
@@ -134,8 +131,6 @@ class ReturnFields(_OfOwnership):
     def _obstacle(self, context: Context) -> str:
         """The app runs by now, so a refusal must stop neither its move nor its rollback. The words of a webhook can quote the object."""
         kube, place = kube_of(context, self.side), self._on(self.side, context)
-        if not kube.can_i(verb="patch", kind=place.kind, namespace=place.namespace)["allowed"]:
-            return "its role may not patch the object"
         return "the cluster refuses a patch of the object" if kube.refusal_of_patch(place, {}, needs_webhooks=True) else ""
 
     def _original(self, context: Context) -> Object | None:

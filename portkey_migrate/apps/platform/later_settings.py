@@ -54,7 +54,7 @@ def _gained(task: Task, records: Records, context: Context) -> list[str]:
     """The new objects that a repetition of the task would bring, and the keys that it would make Sealed Secrets read."""
     unread = sealing_keys.unread_keys(context) if task.method == GITOPS_KEYS else []
     new = [_named(key) for key in objects_of(task, context) if key not in records.copies and _is_lacking(key, task, context)]
-    return [*new, *(unread if unread and sealing_keys.may_restart(context) else ())]
+    return [*new, *unread]
 
 
 def _is_lacking(key: ObjectKey, task: Task, context: Context) -> bool:
@@ -67,7 +67,7 @@ def _is_lacking(key: ObjectKey, task: Task, context: Context) -> bool:
 
 
 def _sealing_keys(context: Context) -> Iterator[CheckResult]:
-    """What no repetition brings: Talos has had the keys from elsewhere, or our role may not restart its controller."""
+    """What no repetition brings: Talos has had the keys from elsewhere."""
     on_k3s = [*map(ObjectKey.of, sealing_keys.sealing_keys(context, "source"))]
     controller = sealing_keys.controller_on_talos(context) if on_k3s else None
     if controller is None:
@@ -77,7 +77,7 @@ def _sealing_keys(context: Context) -> Iterator[CheckResult]:
     if missing := [_named(key) for key in on_k3s if key.name not in names and not has_task]:
         fix = FileEdit("add this task to the last phase, and run it", f"- {{ task: {GITOPS_KEYS} }}")
         yield _finding(context, missing, f"Sealed Secrets on Talos lacks the key {listed(missing)}", fix)
-    if (unread := sealing_keys.unread_keys(context)) and not (has_task and sealing_keys.may_restart(context)):
+    if (unread := sealing_keys.unread_keys(context)) and not has_task:
         yield _finding(context, unread, f"Sealed Secrets on Talos has not read the key {listed(unread)}", sealing_keys.restart_commands(context))
 
 

@@ -17,7 +17,6 @@ from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.platform_parts import product_of_image
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.objects.writers import SEALING_KEY
-from portkey_migrate.systems.kube import kube_of
 
 _USUAL_CONTROLLER = Ref("target", "Deployment", "kube-system", "sealed-secrets-controller")
 
@@ -46,12 +45,6 @@ def unread_keys(context: Context) -> list[str]:
     return [copy["name"] for copy in copies if copy["namespace"] == controller.namespace and starts and copy["creationTimestamp"] > min(starts)]
 
 
-def may_restart(context: Context) -> bool:
-    """The role of an earlier release can lack the permission."""
-    controller = controller_on_talos(context)
-    return controller is not None and kube_of(context, "target").can_i(verb="patch", kind=controller.kind, namespace=controller.namespace)["allowed"]
-
-
 def restart_commands(context: Context) -> Iterator[Fix]:
     if (controller := controller_on_talos(context)) is not None:
         yield from kubectl_lines(context, "target", ["-n", controller.namespace, "rollout", "restart"], [f"deployment/{controller.name}"])
@@ -69,7 +62,7 @@ class ReadSealingKeys(Restart):
         return [("patch", _USUAL_CONTROLLER), ("list", Ref("target", "Pod", "", "")), ("list", Ref("target", "Secret", "", ""))]
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
-        return super().desired(observed, context) if observed.object is None or (unread_keys(context) and may_restart(context)) else {}
+        return super().desired(observed, context) if observed.object is None or unread_keys(context) else {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         deployment = context.get(change.ref).object

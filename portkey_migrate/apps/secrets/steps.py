@@ -17,7 +17,6 @@ from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.writers import Values
-from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 
 _HELM_REVISION = "helm.sh/release.v1"
@@ -47,7 +46,7 @@ class CopySecret(StepOnSecret):
 
     kind = "secret"
     sharing = Sharing.WITH_APPS
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         original = self.original(context)
@@ -145,7 +144,7 @@ def is_replaced(original: Object, context: Context) -> bool:
     """Whether a task has copied a Secret that only K3s has changed since. With the newest certificate, Talos requests none."""
     key = ObjectKey.of(original)
     drift = drift_of_copy(key, context.remembered("records", lambda: read_records(context)), context, with_renewals=True)
-    return drift is Drift.OUTDATED and kube_of(context, "target").can_i(verb="patch", kind=key.kind, namespace=key.namespace)["allowed"]
+    return drift is Drift.OUTDATED
 
 
 def copy_secrets(inventory: AppInventory) -> list[CopySecret]:

@@ -122,7 +122,7 @@ def _admission(context: Context, member: Member) -> CheckResult:
         return ok()  # a further Pod could exceed a quota
     admitted, result = try_pod(context, member, "target", workload)
     if not admitted:
-        return untried(context, member, result.message) if result.verdict == "warn" else result
+        return result
     running = [pod for pod in context.pods(member.ref("source"), ended=True) if is_ready(pod) or member.kind == "CronJob"]
     if not running:
         return ok()
@@ -132,11 +132,6 @@ def _admission(context: Context, member: Member) -> CheckResult:
         fix = "set the value in the workload, or give both clusters the same LimitRange, ServiceAccount, PriorityClass or webhook"
         return block(f"the Pod of {name} would differ: {'; '.join(differences)}", fix, cluster="both")
     return ok()
-
-
-def untried(context: Context, member: Member, what: str) -> CheckResult:
-    """The finding for a workload that the role of `migrate` does not let it test."""
-    return report(context, "untried", [member.label], what, "apply the roles that `migrate roles` prints", cluster="target")
 
 
 def try_pod(context: Context, member: Member, side: str, workload: Spec) -> tuple[Spec, CheckResult]:
@@ -149,7 +144,8 @@ def try_pod(context: Context, member: Member, side: str, workload: Spec) -> tupl
     if not refusal or f"exceeded quota: {FENCE}" in refusal:  # quotas are checked last
         return tried["spec"], ok()
     if "cannot create resource" in refusal:
-        return {}, warn(f"{pod} was not tried, because `migrate` may not create Pods on {cluster}", cluster=side)
+        refused = block(f"`migrate` may not create Pods on {cluster}", "apply the roles that `migrate roles` prints", cluster=side)
+        return {}, refused.caused_by("permissions-suffice")
     if QUOTA_IS_NEW in refusal or 'serviceaccount "default" not found' in refusal:
         return {}, not_yet(f"{cluster} refuses {pod}: {refusal}", cluster=side)
     return {}, block(f"{cluster} refuses {pod}: {refusal}", admit_pod(context, side, member.namespace, refusal), cluster=side)

@@ -79,7 +79,7 @@ def _gets_requests(context: Context, webhook: Object) -> bool:
 
 def _unconverted_kinds(context: Context) -> Iterator[CheckResult]:
     """The CRDs of a cluster have megabytes, so they are read whole only for an app that converts one."""
-    reduced = () if inventory_of(context).owns_whole_namespaces else read_cluster(context, "source").list(_DEFINITION)
+    reduced = read_cluster(context, "source").list(_DEFINITION)
     converted = {definition["metadata"]["name"] for definition in reduced if _is_served_by_the_app(context, value_at(definition, CONVERTER))}
     for definition in _list(context, _DEFINITION) if converted else ():
         if definition["metadata"]["name"] in converted and len(value_at(definition, "spec.versions") or ()) > 1:
@@ -88,9 +88,8 @@ def _unconverted_kinds(context: Context) -> Iterator[CheckResult]:
 
 
 def _list(context: Context, kind: str) -> Sequence[Object]:
-    """The role for a move of an earlier release, which has not recorded its own objects, may not list these kinds."""
     try:
-        return () if inventory_of(context).owns_whole_namespaces else context.list("source", kind)
+        return context.list("source", kind)
     except NotServed:
         return ()
 

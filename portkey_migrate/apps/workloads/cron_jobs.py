@@ -1,17 +1,15 @@
 """Tells a CronJob which runs the other cluster has made. It would catch up on the last of them (facts/kubernetes#suspended-cronjobs)."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from http import HTTPStatus
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import LAST_RUN, owner_of
 from portkey_migrate.core.errors import Unreachable
-from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, value_at
-from portkey_migrate.core.model.results import CheckResult, ok, warn
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
-from portkey_migrate.systems.kube import kube_of
 
 _SCHEDULED_FOR = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
@@ -33,6 +31,13 @@ class CarryLastRun(Step):
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "CronJob", self.namespace, self.member)
 
+    @property
+    def _other_side(self) -> Side:
+        return "source" if self.side == "target" else "target"
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [*super().possible_calls(context), ("list", Ref(self._other_side, "Job", self.namespace, ""))]
+
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return self.start_on_target in recorded_changes
 
@@ -43,22 +48,19 @@ class CarryLastRun(Step):
             return {}  # it runs here already, so its controller writes the time
         last_run = self._last_run_elsewhere(context)
         is_news = last_run > str(value_at(observed.object, LAST_RUN) or "")
-        return {LAST_RUN: last_run} if is_news and self._is_allowed(context) else {}
+        return {LAST_RUN: last_run} if is_news else {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after:
             return ok(f"the last run was at {change.after[LAST_RUN]}")
-        if self._is_allowed(context):
-            return ok("no run has to be skipped")
-        return warn(f"CronJob {self.member} may repeat its last run: `migrate` may not patch cronjobs/status on {CLUSTERS[self.side]}")
+        return ok("no run has to be skipped")
 
     def _last_run_elsewhere(self, context: Context) -> str:
         """If the other cluster cannot say, it may have made every run until now."""
-        other = "source" if self.side == "target" else "target"
-        if not self.other_has_ended and other in context.systems:
+        if not self.other_has_ended and self._other_side in context.systems:
             try:
-                cron_job = context.get(Ref(other, "CronJob", self.namespace, self.member)).object
-                of_jobs = self._runs_with_a_job(context, other)
+                cron_job = context.get(Ref(self._other_side, "CronJob", self.namespace, self.member)).object
+                of_jobs = self._runs_with_a_job(context)
             except Unreachable as error:
                 if error.is_outage or not context.rolling_back:
                     raise
@@ -67,22 +69,11 @@ class CarryLastRun(Step):
                     return max([str(value_at(cron_job, LAST_RUN) or ""), *of_jobs])
         return _as_in_a_status(context.now())
 
-    def _runs_with_a_job(self, context: Context, side: str) -> list[str]:
+    def _runs_with_a_job(self, context: Context) -> list[str]:
         """The status lacks a run if the CronJob was changed, for example suspended, just as its controller created the Job."""
-        try:
-            jobs = context.list(side, "Job", self.namespace)
-        except Unreachable as error:
-            if error.status != HTTPStatus.FORBIDDEN:  # the role of an earlier release must not stop a move in its downtime
-                raise
-            return []
+        jobs = context.list(self._other_side, "Job", self.namespace)
         times = (ObjectMeta(job).annotations.get(_SCHEDULED_FOR) for job in jobs if owner_of(job) == ("CronJob", self.member))
         return [_as_in_a_status(datetime.fromisoformat(time)) for time in times if time]
-
-    def _is_allowed(self, context: Context) -> bool:
-        """The role for a move of an earlier release can lack the permission. For any other, `permissions-suffice` has checked it."""
-        if context.inventory is not None and context.inventory.versions:
-            return True
-        return bool(kube_of(context, self.side).can_i(verb="patch", kind="CronJob", namespace=self.namespace, subresource="status")["allowed"])
 
 
 def _as_in_a_status(time: datetime) -> str:

@@ -23,7 +23,6 @@ from portkey_migrate.inspection.workloads.images import (
     imported_images,
     running_digests,
 )
-from portkey_migrate.systems.kube import kube_of
 
 # ---- steps ----
 
@@ -48,19 +47,9 @@ class PinImages(TargetWorkloadStep):
 
 
 class PinImagesAgain(PinImages):
-    """Gives a copied workload its digests back, which its owner's `kubectl apply` or `helm upgrade` has removed before a rollback.
-
-    The role of an earlier release may only scale the workload. Then this step changes nothing, and `images-are-equal` prints the digests.
-    """
+    """Gives a copied workload its digests back, which its owner's `kubectl apply` or `helm upgrade` has removed before a rollback."""
 
     kind = "pin-images-again"
-    verbs: ClassVar[tuple[str, ...]] = ("get",)
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        fields = super().desired(observed, context)
-        if fields and not kube_of(context, "target").can_i(verb="patch", kind=self.workload, namespace=self.namespace)["allowed"]:
-            return {}
-        return fields
 
 
 # ---- checks ----

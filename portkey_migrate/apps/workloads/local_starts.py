@@ -13,7 +13,6 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.local_images import own_template, replacements
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, containers_of, is_on
-from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, CheckResult, ok, warn
@@ -42,7 +41,7 @@ class _OfTemplate(Step):
         return template.ref_of(self._key.ref(self.side))
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        """The role of an earlier release can lack them, so `moves/checks/permissions.py` names them as optional."""
+        """Each app needs those of `template.calls_for` on both clusters, so `moves/checks/permissions.py` has them."""
         return ()
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
@@ -81,25 +80,16 @@ class UseLocalImages(_OfTemplate):
 
     def _obstacle(self, change: Change, observed: Observation, context: Context) -> str:
         """A refusal must not stop a rollback, and no template is replaced that could not be restored."""
-        kube = kube_of(context, self.side)
         if value_at(observed.object, f"{WORKLOAD}.spec.paused"):
             return "its rollouts are paused"
-        rules = kube.rules()
-        for verb, kind in template.calls_for(self.workload):
-            if not kube.can_i(verb=verb, kind=kind, namespace=self.namespace, rules=rules)["allowed"]:
-                return f"`migrate` may not {verb} {kind}s there. Apply the roles that `migrate roles` prints"
-        return kube.refusal_of_patch(self._key.ref(self.side), {"spec": template.request(change, observed).body["spec"]})
+        return kube_of(context, self.side).refusal_of_patch(self._key.ref(self.side), {"spec": template.request(change, observed).body["spec"]})
 
     def _digests(self, context: Context) -> dict[str, str]:
         """If Talos has pulled a newer build since the move, the data can need that one."""
         result = context.results.get(RECORDED_BY[self.side]) or ok()
         digests = dict(result.values.get(DIGESTS, {}).get(str(self._key)) or {})
         if self._follows_talos(context):
-            try:
-                digests |= running_tags(context, self._key.ref("target"))
-            except Unreachable as error:
-                if error.is_outage:
-                    raise
+            digests |= running_tags(context, self._key.ref("target"))
         return digests
 
     def _follows_talos(self, context: Context) -> bool:

@@ -24,7 +24,6 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready, is_read
 from portkey_migrate.core.cluster.local_images import keeps_old_build, own_template, with_own_template
 from portkey_migrate.core.cluster.names import ARGOCD, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of, pod_spec
-from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Member, Ref, Side, value_at
@@ -61,12 +60,8 @@ def newer_builds(context: Context, side: Side) -> list[NewerBuild]:
     builds: list[NewerBuild] = []
     has_moved = context.migration.reached(context.subject, "protected")
     if has_moved and context.inventory is not None and has_data(context.inventory) and side in context.identity:
-        try:
-            for member in context.inventory.members:
-                builds += _builds_of(member, context, side) if member.kind in BUILT_IN else ()
-        except Unreachable as error:
-            if error.is_outage:  # a missing permission must not stop a rollback
-                raise
+        for member in context.inventory.members:
+            builds += _builds_of(member, context, side) if member.kind in BUILT_IN else ()
     return builds
 
 
@@ -252,16 +247,12 @@ def older_builds_of_operators(context: Context) -> list[str]:
     if not recorded or "target" not in context.identity or not has_data(inventory_of(context)):
         return []
     warnings = []
-    try:
-        for name, ran in recorded.items():
-            key = ObjectKey.parse(name)
-            for image, found in digests_of(context.pods(key.ref("target"))).items():
-                if ran.get(image, found) != found and found not in str(value_at(context.get(key.ref("source")).object, "spec")):
-                    what = f"{key.kind} {key.name} runs a newer image for {image} on Talos than K3s ran"
-                    warnings.append(f"Warning: {what}. Before you go on, give it the image `{image}@{found}` on K3s")
-    except Unreachable as error:
-        if error.is_outage:  # a missing permission must not stop a rollback
-            raise
+    for name, ran in recorded.items():
+        key = ObjectKey.parse(name)
+        for image, found in digests_of(context.pods(key.ref("target"))).items():
+            if ran.get(image, found) != found and found not in str(value_at(context.get(key.ref("source")).object, "spec")):
+                what = f"{key.kind} {key.name} runs a newer image for {image} on Talos than K3s ran"
+                warnings.append(f"Warning: {what}. Before you go on, give it the image `{image}@{found}` on K3s")
     return warnings
 
 

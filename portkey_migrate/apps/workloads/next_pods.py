@@ -1,7 +1,6 @@
 """Finds running Pods that their cluster could not create again. Once stopped, such an app would stay down on both clusters."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from http import HTTPStatus
 from typing import Any
 
 from portkey_migrate.apps.patch_commands import kubectl_lines
@@ -12,7 +11,6 @@ from portkey_migrate.core.cluster.context import Context, is_finished, is_node_r
 from portkey_migrate.core.cluster.drained_pods import controller_of, name_of
 from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.cluster.workloads import OWNERS, claims_of_pods, containers_of, pod_spec
-from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Member, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
@@ -161,12 +159,7 @@ def _controller_revision(context: Context, member: Member, pod: Object) -> Objec
 def _missing_settings(context: Context, side: str, namespace: str, user: str, spec: Object) -> Iterator[CheckResult]:
     """`user`: the workload or the Pod, for a message."""
     for (kind, name), keys in _needed_settings(spec).items():
-        try:
-            found = context.get(Ref(side, kind, namespace, name)).object
-        except Unreachable as error:
-            if error.status != HTTPStatus.FORBIDDEN:  # the role for a drain need not read them
-                raise
-            continue
+        found = context.get(Ref(side, kind, namespace, name)).object
         if found is None:
             what = f"{user} could not start again, because {CLUSTERS[side]} lacks its {kind} {name}"
             refusal = block(what, _create(context, Ref(side, kind, namespace, name), keys), cluster=side)

@@ -17,7 +17,7 @@ from portkey_migrate.apps.pods.placeholder_pods import (
     with_images,
     with_shares,
 )
-from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, untried, waits_for_device
+from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, waits_for_device
 from portkey_migrate.apps.workloads.device_paths import with_device_types
 from portkey_migrate.apps.workloads.pod_remedies import run_pod
 from portkey_migrate.apps.workloads.sysctls import allow_sysctls
@@ -54,6 +54,7 @@ _MOUNT = (
 
 class _OfPlaceholder(Step):
     name_format = "{kind}-{turn}:{side}/{workload}/{namespace}/{member}/{replica}"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     side: Side
     turn: str  # first or again
     workload: str  # its kind
@@ -64,31 +65,12 @@ class _OfPlaceholder(Step):
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Pod", self.namespace, name_of(self.workload, self.member, self.replica))
 
-    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        """The role of an earlier release lacks them, so `moves/checks/permissions.py` names them as optional."""
-        return ()
-
-    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        return context.get(ref) if attempted or self._is_allowed(context) else Observation(None)
-
-    def _is_allowed(self, context: Context) -> bool:
-        return _may_have_placeholders(context, self.side, self.namespace)
-
-
-def _may_have_placeholders(context: Context, side: Side, namespace: str) -> bool:
-    key = f"may have placeholders:{side}/{namespace}"
-    if key not in context.observations:
-        kube = kube_of(context, side)
-        context.observations[key] = all(kube.can_i(verb=verb, kind="Pod", namespace=namespace)["allowed"] for verb in ("get", "delete"))
-    return bool(context.observations[key])
-
 
 class MakePlaceholder(_OfPlaceholder):
     """Creates the placeholder of one Pod. A cluster that refuses only the placeholder is no obstacle: a dry run has tried the true Pod."""
 
     kind = "placeholder"
     retry = Retry.AND_OUTWAIT
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return {MADE_BY_FIELD: context.key}
@@ -106,8 +88,6 @@ class MakePlaceholder(_OfPlaceholder):
 
     def _admitted_pod(self, context: Context) -> tuple[Fields, str]:
         """The fields of the Pod, or else why there can be none."""
-        if not self._is_allowed(context):
-            return {}, "`migrate` may not get and delete Pods there. Apply the roles that `migrate roles` prints"
         refusal = "it does not exist there"
         for pod in self._candidates(context):
             whole = unflatten({**pod, MADE_BY_FIELD: "dry-run"})
@@ -239,8 +219,6 @@ def target_can_run_the_pods(context: Context) -> CheckResult:
     for member in starting_members(inventory_of(context)):
         pods = [pod for pod in context.list("target", "Pod", member.namespace) if value_at(pod, LABEL_FIELD) == label_of(member.kind, member.name)]
         results += (_answer(member, pod, context) for pod in pods)
-        if not pods and not _may_have_placeholders(context, "target", member.namespace):
-            results.append(untried(context, member, f"{member.kind} {member.name} was not tried: `migrate` may not get and delete Pods on Talos"))
         nodes[str(ObjectKey(member.kind, member.namespace, member.name))] = nodes_of([*filter(has_its_images, pods)])
     if not results:
         return skip("the app has no placeholder", cluster="target")

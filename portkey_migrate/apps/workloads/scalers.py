@@ -4,7 +4,6 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.steps import OnRollback, Step
-from portkey_migrate.systems.kube import kube_of
 
 SCALED_OBJECT = "ScaledObject.keda.sh"
 PAUSED = "autoscaling.keda.sh/paused"
@@ -34,7 +33,7 @@ class ResumeScaler(Step):
 
 
 class ResumeScalerOnK3s(ResumeScaler):
-    """Lets KEDA scale the app on K3s at the end of a rollback. A role that may not change the ScaledObject must not stop that."""
+    """Lets KEDA scale the app on K3s at the end of a rollback."""
 
     kind = "resume-scaler-on-k3s"
     name_format = "resume-scaler:source/{namespace}/{scaler}"
@@ -42,12 +41,6 @@ class ResumeScalerOnK3s(ResumeScaler):
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", SCALED_OBJECT, self.namespace, self.scaler)
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        fields = super().desired(observed, context)
-        if fields and not kube_of(context, "source").can_i(verb="patch", kind=SCALED_OBJECT, namespace=self.namespace)["allowed"]:
-            return {}
-        return fields
 
 
 def scaled_objects(inventory: AppInventory) -> list[ObjectKey]:

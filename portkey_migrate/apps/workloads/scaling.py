@@ -26,7 +26,6 @@ from portkey_migrate.inspection.nodes.node_liveness import allow_silent_node, ha
 from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.inspection.storage.postgres import takes_writes
 from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain, has_no_node, log_excerpts, problems_of
-from portkey_migrate.systems.kube import kube_of
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
 _TO_FIND_A_NODE = 30.0  # seconds in which a Pod that is ending may still free one
@@ -82,9 +81,7 @@ class Scale(_StartOrStop):
 
     def is_sent_if_in_place(self, change: Change, context: Context) -> bool:
         """A move records its undo with an attempt. And a controller that the fence has refused waits for minutes, unless its workload changes."""
-        if context.rolling_back and len(context.pods(change.ref)) >= (change.after or {}).get(REPLICAS, 0):
-            return False
-        return bool(self.to or kube_of(context, self.side).can_i(verb="patch", kind=self.workload, namespace=self.namespace)["allowed"])
+        return not context.rolling_back or len(context.pods(change.ref)) < (change.after or {}).get(REPLICAS, 0)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after is None:

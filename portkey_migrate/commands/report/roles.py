@@ -1,6 +1,5 @@
 """`migrate roles`: the permissions that the plan needs in both clusters, in Proxmox and in Ceph."""
 
-import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -18,15 +17,10 @@ _ABOUT_THE_TOKEN = (
 )
 
 
-#: What does not work without the rules, and the rules.
-OptionalRules = Sequence[tuple[str, Sequence[Mapping[str, Any]]]]
-
-
 class Manifest(NamedTuple):
     """One ClusterRole, as `kubectl apply -f -` reads it."""
 
     role: Mapping[str, Any]
-    optional: OptionalRules = ()
 
     def document(self) -> dict[str, Any]:
         return dict(self.role)
@@ -37,17 +31,7 @@ class Manifest(NamedTuple):
     def blocks(self, *, wide: bool) -> list[Block]:
         name = self.role["metadata"]["name"]
         head = (f"apiVersion: {self.role['apiVersion']}", f"kind: {self.role['kind']}", "metadata:", f"  name: {name}", "rules:")
-        return [Verbatim((*head, *_lines(self.role["rules"]), *self._comments()), "yaml")]
-
-    def _comments(self) -> list[str]:
-        """The optional rules. Without the first `#` of each line they are a part of the role."""
-        out = ["# These rules are optional. To add one, remove the # before its lines."] if self.optional else []
-        for what, rules in self.optional:
-            out += [
-                *textwrap.wrap(f"Without these rules, {what}:", 80, initial_indent="# ", subsequent_indent="# "),
-                *(f"#{line}" for line in _lines(rules)),
-            ]
-        return out
+        return [Verbatim((*head, *_lines(self.role["rules"])), "yaml")]
 
 
 def _lines(rules: Sequence[Mapping[str, Any]]) -> list[str]:
@@ -58,8 +42,6 @@ class Roles(NamedTuple):
     """All permissions of a plan. Empty `privileges` or `capabilities`: the plan does not need that system."""
 
     roles: Mapping[str, Mapping[str, Any]]  # side → ClusterRole
-    optional_rules: Mapping[str, OptionalRules]  # by side; they are not part of the roles
-    optional: Sequence[str]  # the same permissions in words
     privileges: Sequence[str]
     capabilities: Mapping[str, str]
     incomplete: str = ""  # why the clusters could not be read
@@ -68,7 +50,6 @@ class Roles(NamedTuple):
         return {
             "kind": "Roles",
             "clusterRoles": {side: dict(role) for side, role in self.roles.items()},
-            "optional": list(self.optional),
             "proxmox": {"privileges": list(self.privileges)},
             "ceph": {"capabilities": dict(self.capabilities)},
             "incomplete": self.incomplete,
@@ -86,7 +67,7 @@ class Roles(NamedTuple):
                 Line(),
             ]
         for side, role in self.roles.items():
-            out += [Line(f"{CLUSTERS[side]} ({side}):", strong=True), *Manifest(role, self.optional_rules[side]).blocks(wide=wide)]
+            out += [Line(f"{CLUSTERS[side]} ({side}):", strong=True), *Manifest(role).blocks(wide=wide)]
             out += [Command(f"migrate roles {side} | kubectl --context ADMIN_CONTEXT apply -f -", label="Apply:"), Line()]
         if self.privileges:
             add = shell_line(["pveum", "role", "add", _CLIENT, "--privs", " ".join(self.privileges)])

@@ -1,12 +1,10 @@
 """Looks into the containers of either cluster: with `kubectl exec`, and at the ConfigMaps and Secrets that they get."""
 
 from collections.abc import Mapping
-from http import HTTPStatus
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import Entries
-from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -28,12 +26,7 @@ def live_entries(context: Context, side: str, namespace: str) -> Entries:
     """A kind is listed once, and only if a rule asks for a setting that comes from it. A Secret has the HMACs of its values."""
 
     def entries(kind: str, name: str) -> Mapping[str, str]:
-        try:
-            objects = context.list(side, kind, namespace)
-        except Unreachable as error:
-            if error.status != HTTPStatus.FORBIDDEN:  # the role of an earlier release may lack this list
-                raise
-            return {}
+        objects = context.list(side, kind, namespace)
         return next((found.get("data") or {} for found in objects if ObjectMeta(found).name == name), {})
 
     return entries

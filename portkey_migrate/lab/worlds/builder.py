@@ -70,7 +70,7 @@ ROLE = (
     Rule((*_READ, "create", "delete"), ("",), ("configmaps", "endpoints", "persistentvolumeclaims", "pods", "secrets", "services")),
     Rule((*_READ, "create", "patch", "delete"), ("",), ("namespaces", "persistentvolumes", "resourcequotas")),
     Rule((*_READ, "patch", "delete"), ("",), ("nodes",)),
-    Rule(("patch",), ("",), ("configmaps", "pods", "secrets", "services")),
+    Rule(("patch",), ("",), ("configmaps", "persistentvolumeclaims", "pods", "secrets", "services")),
     Rule(_READ, ("autoscaling",), ("horizontalpodautoscalers",)),
     Rule(_READ, ("",), ("events", "limitranges")),
     Rule(("get",), ("",), ("pods/log", "pods/proxy", "serviceaccounts")),
@@ -91,6 +91,7 @@ ROLE = (
     Rule((*_READ, "patch", "delete"), ("actions.github.com",), ("autoscalingrunnersets",)),
     Rule((*_READ, "patch", "delete"), ("k8s.mariadb.com",), ("mariadbs",)),
     Rule((*_READ, "patch", "delete"), ("monitoring.coreos.com",), ("alertmanagers",)),
+    Rule(_READ, ("monitoring.coreos.com",), ("prometheuses",)),
     Rule((*_READ, "create"), ("coordination.k8s.io",), ("leases",)),
     Rule(("patch", "delete"), ("coordination.k8s.io",), ("leases",), names=("portkey-migrate",)),
     Rule((*_READ, "create", "delete"), ("cilium.io",), ("ciliumloadbalancerippools",)),
@@ -110,15 +111,15 @@ ROLE = (
     Rule((*_READ, "create", "delete"), ("snapshot.storage.k8s.io",), ("volumesnapshots",)),
     Rule((*_READ, "create", "patch"), ("storage.k8s.io",), ("storageclasses",)),
     Rule(_READ, ("storage.k8s.io",), ("volumeattachments",)),
+    Rule(("get",), ("storage.k8s.io",), ("csidrivers",)),
     Rule((*_READ, "patch", "delete"), ("volsync.backube",), ("replicationsources",)),
-    Rule(_READ, ("longhorn.io",), ("backups", "backuptargets", "recurringjobs", "volumes")),
+    Rule(_READ, ("longhorn.io",), ("backups", "backuptargets", "nodes", "recurringjobs", "replicas", "settings", "volumes")),
     Rule(_READ, ("velero.io",), ("backups", "datauploads", "podvolumebackups", "schedules")),
 )
 #: Every user can also ask for its own permissions (kubernetes.io, "Default roles": system:basic-user). A fence that is a quota needs a
-#: PriorityClass, and a move that an earlier release has begun changes Ingresses. The copy of the platform reads a Prometheus.
+#: PriorityClass, and a move that an earlier release has begun changes Ingresses.
 _RULES = (
     *ROLE,
-    Rule(("get",), ("monitoring.coreos.com",), ("prometheuses",)),
     Rule(("create", "patch"), ("networking.k8s.io",), ("ingresses",)),
     Rule((*_READ, "create", "delete"), ("scheduling.k8s.io",), ("priorityclasses",)),
     Rule(("create",), ("authorization.k8s.io",), ("selfsubjectaccessreviews", "selfsubjectrulesreviews")),

@@ -15,8 +15,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Entry, Node, Ref
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
-from portkey_migrate.core.model.trials import SKIP
+from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data import writers
@@ -26,7 +25,6 @@ from portkey_migrate.inspection.network.routes import GATEWAY_ROUTES
 from portkey_migrate.inspection.nodes.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.inspection.storage import longhorn_settings
 from portkey_migrate.machines.proxmox.checks import missing_privileges, paths_of, privileges_for
-from portkey_migrate.moves.recipes import ownership
 from portkey_migrate.moves.trial.isolation import POLICIES_OF_A_CLUSTER
 from portkey_migrate.systems.ceph import ceph_of
 from portkey_migrate.systems.kube import kube_of, template
@@ -41,7 +39,6 @@ _OF_STORAGE = ("PersistentVolume", "StorageClass", "VolumeAttachment", "Job")
 _OF_DRAINED_NODES = ("Node", "Pod", "PodDisruptionBudget", "PersistentVolume", "Deployment", "StatefulSet", "DaemonSet", "CronJob")
 _OF_K3S_SERVERS = ("Ingress", "EndpointSlice", "Service", "PersistentVolumeClaim")
 _SCALED = ("Deployment", "StatefulSet")
-_NOT_MEASURED = "data that would be lost with a Pod is not detected"
 APPLY_ROLES = "apply the roles that `migrate roles` prints"
 
 
@@ -53,8 +50,6 @@ class Permission(NamedTuple):
     kind: str
     namespace: str = ""
     subresource: str = ""
-    #: What does not work without the permission. "": the move needs it.
-    without_it: str = ""
 
     def __str__(self) -> str:
         resource = f"{self.kind}/{self.subresource}" if self.subresource else self.kind
@@ -62,11 +57,10 @@ class Permission(NamedTuple):
 
 
 _REFRESHED = ("Secret", "Deployment", "NetworkPolicy")
-FOR_REFRESH = [Permission("patch", side, kind, without_it="`migrate refresh` is refused") for side in SIDES for kind in _REFRESHED]
+FOR_REFRESH = [Permission("patch", side, kind) for side in SIDES for kind in _REFRESHED]
 _OF_A_COPY = ("Pod", "ConfigMap", "Secret")
-_NO_TRIAL = "`migrate try` is refused"
 FOR_TRIAL = [
-    Permission(verb, side, kind, subresource=subresource, without_it=_NO_TRIAL)
+    Permission(verb, side, kind, subresource=subresource)
     for side, verbs, kinds, subresource in (
         ("target", ("get", "create", "delete"), (*_OF_A_COPY, "Namespace", "Service", "PersistentVolumeClaim"), ""),
         ("target", ("create", "list"), ("NetworkPolicy",), ""),
@@ -82,63 +76,38 @@ FOR_TRIAL = [
 ]
 FOR_TRIAL_ON_K3S = [
     *(permission._replace(side="source") for permission in FOR_TRIAL if permission.side == "target"),
-    *(Permission("get", "source", kind, without_it=_NO_TRIAL) for kind in ("NetworkPolicy", "PersistentVolume", *OWNERS)),
+    *(Permission("get", "source", kind) for kind in ("NetworkPolicy", "PersistentVolume", *OWNERS)),
 ]
 
 
 def permissions_of(context: Context) -> list[Permission]:
     """All permissions that a move and its rollback need, on the clusters that exist."""
+    needed = {*needed_for(context.migration.planned_calls())}
     if context.relocation is not None:
-        return sorted({*needed_for(context, context.migration.planned_calls())})
-    read = _read_for_node if context.node is not None else _read_for_app
-    return sorted({*needed_for(context, context.migration.planned_calls()), *read(context)})
-
-
-def optional_permissions(context: Context) -> list[Permission]:
-    """Permissions that only some clusters need, or that only improve messages. `permissions-suffice` does not check them."""
+        return sorted(needed)
     if context.node is not None:
-        return [
-            Permission("list", "source", "Replica", without_it="no node can be converted if K3s has Longhorn"),
-            Permission("list", "target", "Replica", without_it="every Longhorn volume on Talos counts as degraded"),
-        ]
-    places = [(side, namespace) for side in SIDES for namespace in inventory_of(context).namespaces]
-    events = [Permission("list", side, "Event", namespace, without_it="messages about Pods do not include events") for side, namespace in places]
-    logs = [Permission("get", side, "Pod", namespace, "log", "messages about Pods do not include the end of their log") for side, namespace in places]
-    operated = [Permission("list", "source", kind, without_it="apps that an operator runs are not found") for kind in OPERATED]
-    drivers = Permission("get", "target", "CSIDriver", without_it="a volume whose driver has no StorageClass on Talos is refused")
-    copied = (*inventory_of(context).objects, *inventory_of(context).gitops_needs)
-    roles = ("ClusterRole", "Role") if any("RoleBinding/" in name for name in copied) else ()
-    refused = "Talos refuses the copy of a role or binding that grants more than this role has"
-    grants = [Permission(verb, "target", kind, without_it=refused) for verb in ("bind", "escalate") for kind in roles]
-    of_longhorn = (longhorn_settings.NODE, longhorn_settings.SETTING) if inventory_of(context).moves_alone and inventory_of(context).volumes else ()
-    with_conditions = {ObjectKey.parse(name).kind for name, _ in inventory_of(context).healthy}
-    return [
-        *(Permission("list", "target", kind, without_it="its conditions are not compared with K3s") for kind in sorted(with_conditions)),
-        *events,
-        *logs,
-        drivers,
-        *operated,
-        *_for_ownership(context),
-        *grants,
-        *(FOR_REFRESH if inventory_of(context).moves_alone else ()),
-        *_for_trial(context),
-        *(Permission("list", "target", kind, without_it="a trial does not check the free space of Longhorn") for kind in of_longhorn),
-    ]
+        return sorted({*needed, *_read_for_node(context)})
+    return sorted({*needed, *for_both_ways(context), *_around_a_move(inventory_of(context))})
 
 
-def _for_ownership(context: Context) -> Iterator[Permission]:
-    inventory, lack = inventory_of(context), "`migrate` stays the manager of fields that it has copied or changed"
-    on_k3s = (*ownership.return_on_k3s(inventory), *ownership.return_deployers_on_k3s(inventory))
-    for step in (*on_k3s, *ownership.return_on_talos(inventory, at_commit=True)):
-        yield from (Permission(verb, step.side, step.object_kind, step.namespace, without_it=lack) for verb in step.verbs)
-        yield Permission("get", "source", step.object_kind, step.namespace, without_it=lack)
-
-
-def _for_trial(context: Context) -> list[Permission]:
-    """The printed roles have these if the plan asks for a trial. An app moves without them, untried."""
-    is_planned = context.app is not None and context.app.trial != SKIP
-    needed = FOR_TRIAL if inventory_of(context).moves_alone else FOR_TRIAL_ON_K3S
-    return [permission._replace(without_it="") for permission in needed] if is_planned else needed
+def _around_a_move(inventory: AppInventory) -> Iterator[Permission]:
+    """For the discovery, a trial, the copies, the messages about Pods and `migrate refresh`. A rollback can end without them."""
+    for side, namespace in product(SIDES, inventory.namespaces):
+        yield Permission("list", side, "Event", namespace)
+        yield Permission("get", side, "Pod", namespace, "log")
+    yield from (Permission("list", "source", kind) for kind in OPERATED)
+    yield from (Permission("get", side, "CSIDriver") for side in SIDES)
+    yield from (Permission("list", "target", ObjectKey.parse(name).kind) for name, _ in inventory.healthy)
+    if any("RoleBinding/" in name for name in (*inventory.objects, *inventory.gitops_needs)):
+        # Otherwise Talos refuses the copy of a role or a binding that grants more than our role has.
+        yield from (Permission(verb, "target", kind) for verb in ("bind", "escalate") for kind in ("ClusterRole", "Role"))
+    if not inventory.moves_alone:
+        yield from (*FOR_TRIAL_ON_K3S, *_for_dry_runs(inventory))
+        return
+    yield from (*FOR_TRIAL, *FOR_REFRESH)
+    yield from (Permission("get", "source", key.kind, key.namespace) for key in map(ObjectKey.parse, inventory.objects))
+    if inventory.volumes:
+        yield from (Permission("list", "target", kind) for kind in (longhorn_settings.NODE, longhorn_settings.SETTING))
 
 
 def uses_rbd(context: Context) -> bool:
@@ -157,7 +126,7 @@ def of_task(verb: str, ref: Ref) -> Permission:
     return Permission(plain, ref.system, ref.kind, subresource=subresource)
 
 
-def needed_for(context: Context, calls: Iterable[PlannedCall]) -> Iterator[Permission]:
+def needed_for(calls: Iterable[PlannedCall]) -> Iterator[Permission]:
     for call in calls:
         side, kind, namespace = call.ref.system, call.ref.kind, call.ref.namespace
         if side not in SIDES:
@@ -165,14 +134,13 @@ def needed_for(context: Context, calls: Iterable[PlannedCall]) -> Iterator[Permi
         if call.verb == "patch" and kind in _SCALED:
             yield Permission("patch", side, kind, namespace, "scale")
             # A delayed duplicate fails only if the object was changed since. For that, `migrate` changes an annotation, which `scale` does not allow.
-            yield Permission("patch", side, kind, namespace, without_it="a rollback stops where the reply to a scale request was lost")
+            yield Permission("patch", side, kind, namespace)
         elif call.verb == "get-log":
             yield Permission("get", side, kind, namespace, "log")
         elif call.verb == "annotate":  # a patch that the subresource `scale` does not allow
             yield Permission("patch", side, kind, namespace)
-        elif call.verb == "patch-status":  # the role for a move of an earlier release lacks it
-            is_needed = bool(inventory_of(context).versions)
-            yield Permission("patch", side, kind, namespace, "status", "" if is_needed else "a CronJob can repeat its last run on the other cluster")
+        elif call.verb == "patch-status":
+            yield Permission("patch", side, kind, namespace, "status")
         elif kind == "Drain":
             yield Permission("create", side, "Pod", subresource="eviction")
             yield Permission("list", side, "PodDisruptionBudget")
@@ -183,8 +151,10 @@ def needed_for(context: Context, calls: Iterable[PlannedCall]) -> Iterator[Permi
 def _read_for_node(context: Context) -> Iterator[Permission]:
     for side in context.sides:
         yield from (Permission("list", side, kind) for kind in _OF_DRAINED_NODES)
-        yield Permission("create", side, "Pod", "", "exec", _NOT_MEASURED)
+        yield from (Permission(verb, side, kind) for verb in ("get", "list") for kind in SETTINGS)
+        yield Permission("create", side, "Pod", subresource="exec")
     yield from (Permission("list", "source", kind) for kind in _OF_K3S_SERVERS)
+    yield from (Permission("list", side, "Replica") for side in SIDES)  # of Longhorn
 
 
 def _behind_a_login(namespace: str) -> Iterator[Permission]:
@@ -193,49 +163,32 @@ def _behind_a_login(namespace: str) -> Iterator[Permission]:
     yield from (Permission("list", side, "NetworkPolicy", namespace) for side in SIDES)
 
 
-def _for_changes(namespace: str) -> Iterator[Permission]:
-    """The role of an earlier release lacks them."""
-    lack = "a rollback does not notice or carry back all that has changed"
-    yield from (Permission("list", "target", kind, namespace, without_it=lack) for kind in (*SETTINGS, "HorizontalPodAutoscaler"))
-    yield from (Permission(verb, "source", kind, namespace, without_it=lack) for verb in ("create", "patch") for kind in SETTINGS)
-
-
-def _for_placeholders(namespace: str) -> Iterator[Permission]:
-    """The role of an earlier release can lack them."""
-    lack = "the Pods of the app are not tried before its downtime"
-    for side in SIDES:
-        yield from (Permission(verb, side, "Pod", namespace, without_it=lack) for verb in ("get", "create", "delete"))
+def _for_changes(inventory: AppInventory) -> Iterator[Permission]:
+    """A rollback looks for what has changed on Talos, and carries settings back."""
+    for namespace in inventory.namespaces or inventory.route_namespaces:
+        yield from (Permission("list", "target", kind, namespace) for kind in (*SETTINGS, "HorizontalPodAutoscaler"))
+        yield from (Permission(verb, "source", kind, namespace) for verb in ("get", "create", "patch") for kind in SETTINGS)
 
 
 def _for_local_images(inventory: AppInventory) -> Iterator[Permission]:
-    """The role of an earlier release can lack them."""
-    lack = "a start in a downtime can need a registry"
     for side, member in product(SIDES, inventory.members):
         if member.kind in OWNERS:
-            yield from (Permission(verb, side, kind, member.namespace, without_it=lack) for verb, kind in template.calls_for(member.kind))
-
-
-def _for_originals(inventory: AppInventory) -> Iterator[Permission]:
-    """The objects that a move copies. If everything moves at once, they come from the export."""
-    if inventory.moves_alone:
-        yield from (Permission("get", "source", key.kind, key.namespace) for key in map(ObjectKey.parse, inventory.objects))
+            yield from (Permission(verb, side, kind, member.namespace) for verb, kind in template.calls_for(member.kind))
 
 
 def _for_dry_runs(inventory: AppInventory) -> Iterator[Permission]:
-    """If everything moves at once, K3s answers in the place of Talos. The role of an earlier release lacks them."""
-    lack = "the copies and images of the app are not tried before the downtime"
-    yield from (Permission(verb, "source", "Namespace", without_it=lack) for verb in ("create", "delete"))
-    yield from (Permission(verb, "source", "Pod", without_it=lack) for verb in ("get", "create", "delete"))
+    """If everything moves at once, K3s answers in the place of Talos."""
     for key in map(ObjectKey.parse, inventory.objects):
         if key.kind != "Secret":
-            yield from (Permission(verb, "source", key.kind, key.namespace, without_it=lack) for verb in ("get", "create"))
+            yield from (Permission(verb, "source", key.kind, key.namespace) for verb in ("get", "create"))
 
 
-def _read_for_app(context: Context) -> Iterator[Permission]:
+def for_both_ways(context: Context) -> Iterator[Permission]:
+    """What the move of an app and its rollback need besides the calls that their steps declare."""
     inventory = inventory_of(context)
-    is_counted = bool(inventory.databases or (context.app is not None and context.app.count))
     for side in SIDES:
         yield Permission("get", side, "Namespace")
+        yield Permission("get", side, "CustomResourceDefinition")  # only this tells a cluster without VolSync from one that is starting
         yield from (Permission("list", side, kind) for kind in _OF_THE_CLUSTER)
         if any(host.kind in GATEWAY_ROUTES for host in inventory.hosts):
             yield from (Permission("list", side, kind) for kind in (GATEWAY, GATEWAY_CLASS, "EndpointSlice"))
@@ -247,22 +200,17 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         if inventory.shares:
             yield from (Permission("list", side, kind) for kind in writers.READ)
     yield from _for_local_images(inventory)
-    yield from _for_originals(inventory)
-    yield from () if inventory.moves_alone else _for_dry_runs(inventory)
+    yield from _for_changes(inventory) if inventory.moves_alone else ()
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
-        yield from (*_for_changes(namespace), *_for_placeholders(namespace)) if inventory.moves_alone else ()
-        yield from _behind_a_login(namespace) if inventory.has_relays or not inventory.moves_alone else ()
+        yield from _behind_a_login(namespace)
         yield from (Permission("list", "target", kind, namespace) for kind in RUNS)
-        if not inventory.has_namespace_fence:
-            yield from (Permission("list", "source", kind, namespace) for kind in TEMPLATES)
-            yield Permission("list", "target", "ResourceQuota", namespace)
-        # Counts rows, saves a dump and lists files. The role of an earlier release has it only for the first two.
-        yield from (Permission("create", side, "Pod", namespace, "exec", "" if is_counted else _NOT_MEASURED) for side in SIDES)
-        if inventory.copied and inventory.moves_alone:  # the role of an earlier release lacks them
-            lack = "the app can read the files that a rollback keeps"
-            yield from (Permission(verb, "source", "PersistentVolumeClaim", namespace, without_it=lack) for verb in ("create", "delete"))
+        yield from (Permission("list", "source", kind, namespace) for kind in TEMPLATES)
+        yield Permission("list", "target", "ResourceQuota", namespace)
+        yield from (Permission("create", side, "Pod", namespace, "exec") for side in SIDES)  # counts rows, saves a dump and lists files
+        if inventory.copied and inventory.moves_alone:  # for the files that a rollback keeps
+            yield from (Permission(verb, "source", "PersistentVolumeClaim", namespace) for verb in ("create", "delete"))
         if inventory.volumes:
             kinds = ("PersistentVolumeClaim", "ReplicationSource")
             yield from (Permission("list", side, kind, namespace) for side in SIDES for kind in kinds)
@@ -281,10 +229,8 @@ def permissions_suffice(context: Context) -> CheckResult:
     # A cluster that does not exist yet will give `migrate` all permissions.
     wanted = [permission for permission in permissions_of(context) if permission.side in context.sides]
     checked, denied = len(wanted), list(not_granted(context, wanted))
-    optional = [f"{permission}: without it, {permission.without_it}" for permission in denied if permission.without_it]
-    lacking = [permission for permission in denied if not permission.without_it]
-    refused = _by_kind(lacking)
-    merged = len(lacking) - len(refused)
+    refused = by_kind(denied)
+    merged = len(denied) - len(refused)
     if removes_blocklist_entries(context):
         checked += 1
         reply = ceph_of(context).may_unlist()
@@ -295,24 +241,22 @@ def permissions_suffice(context: Context) -> CheckResult:
         privileges = _privileges(context)
         checked += len(privileges)
         refused += [f"{privilege} in Proxmox" for privilege in missing_privileges(privileges, _granted(context, node, privileges))]
-    values = {"value": checked - len(refused) - merged - len(optional), "threshold": checked, "cluster": "both"}
+    values = {"value": checked - len(refused) - merged, "threshold": checked, "cluster": "both"}
     if refused:
         return block(f"missing permissions: {'; '.join(refused)}", APPLY_ROLES, **values)
-    if optional:  # a move that has begun with the role of an earlier release must be able to end
-        is_new_move = context.app is not None and not context.rolling_back and not context.migration.reached(context.subject, "prepared")
-        return (block if is_new_move else warn)(f"missing permissions: {'; '.join(optional)}", APPLY_ROLES, **values)
     return ok(f"{checked} of {checked} permissions are granted", **values)
 
 
-def not_granted(context: Context, permissions: Iterable[Permission]) -> Iterator[Permission]:
-    rules = {side: kube_of(context, side).rules() for side in context.sides}  # they save a request for each permission that they contain
+def not_granted(context: Context, permissions: Sequence[Permission]) -> Iterator[Permission]:
+    sides = dict.fromkeys(permission.side for permission in permissions)
+    rules = {side: kube_of(context, side).rules() for side in sides}  # they save a request for each permission that they contain
     for permission in permissions:
         wanted = {"verb": permission.verb, "kind": permission.kind, "namespace": permission.namespace, "subresource": permission.subresource}
         if not kube_of(context, permission.side).can_i(**wanted, rules=rules[permission.side])["allowed"]:
             yield permission
 
 
-def _by_kind(permissions: Iterable[Permission]) -> list[str]:
+def by_kind(permissions: Iterable[Permission]) -> list[str]:
     """One text for all verbs on a kind: `create, delete Secret in notes on the target`."""
     verbs = grouped((permission._replace(verb=""), permission.verb) for permission in permissions)
     return [str(kind._replace(verb=", ".join(missing_verbs))) for kind, missing_verbs in verbs.items()]

@@ -50,6 +50,7 @@ from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, row
 from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, Waiver, before_talos_returns, command_after_rollback_by_hand
 from portkey_migrate.moves.rollback.without_talos import rows_to_complete, target_has_ended
 from portkey_migrate.moves.run import StoresCopies
+from portkey_migrate.moves.subjects.missing_permissions import require_for_unfinished_move
 from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.trial_runs import evening_trials, stopped_trials
 from portkey_migrate.moves.trial_runs.planned_trial import try_before_downtime
@@ -119,6 +120,9 @@ class Transitions:
             return self._rolled_back(id_, ended) if ended is not None else self._advance_after_rollback(id_, to, limit)
         if undone := self._undone_by_operator(subject):
             return self._roll_back_undone(subject, undone)
+        is_unfinished = open_ is not None or not life.rests(subject.state)
+        if subject.kind == "app" and is_unfinished and not self.subjects.method(subject).outage_task:
+            require_for_unfinished_move(self.subjects.context(subject, open_))
         self._repeat_what_has_not_held(subject)
         if open_ is not None:
             self._refuse_after_rollback_by_hand(subject)

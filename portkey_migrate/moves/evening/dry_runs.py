@@ -81,12 +81,12 @@ def _problem_of_copy(context: Context, step: CopyObject, rules: Sequence[Object]
 
 
 class MakeBaselineNamespace(Step):
-    """Gives K3s an empty namespace with the Pod Security that Talos has by default. The role of an earlier release may not create it."""
+    """Gives K3s an empty namespace with the Pod Security that Talos has by default."""
 
     kind = "baseline-namespace"
     name_format = "{kind}:source"
     sharing = Sharing.WITH_APPS
-    verbs = ("get",)
+    verbs = ("get", "create", "delete")
 
     def ref(self, context: Context) -> Ref:
         return _BASELINE
@@ -94,8 +94,7 @@ class MakeBaselineNamespace(Step):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is not None:
             return {}
-        is_allowed = all(kube_of(context, "source").can_i(verb=verb, kind="Namespace")["allowed"] for verb in ("create", "delete"))
-        return {_PROFILE: "baseline", MADE_BY_FIELD: context.key} if is_allowed else None
+        return {_PROFILE: "baseline", MADE_BY_FIELD: context.key}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """Kubernetes keeps a deleted namespace while any of its APIs is down, which must not hold up a rollback."""
@@ -138,7 +137,7 @@ def _pods(context: Context, member: Member) -> Iterator[Object]:
 def _admission(context: Context, member: Member, pod: Object, namespace: str) -> CheckResult:
     name = f"the Pod of {member.kind} {member.name}"
     if namespace == _BASELINE.name and not context.exists(_BASELINE):
-        # An earlier release has prepared the apps. `permissions-suffice` refuses a new preparation whose role may not create it.
+        # An earlier release has prepared the apps.
         return warn(f"the Pods were not tried, because no preparation of an app has created the namespace {namespace}", cluster="source")
     metadata = {"annotations": {**(value_at(pod, "metadata.annotations") or {}), MADE_BY: "dry-run"}}
     spec = {field: value for field, value in pod["spec"].items() if field not in _NOT_SENT}

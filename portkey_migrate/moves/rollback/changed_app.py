@@ -57,7 +57,7 @@ class ChangedApp:
             return ""
         earlier, found = self._found, self._compare(record, context)
         if self._deletes:
-            unread = [change for change in found if change.lacks_permission and not change.sides]
+            unread = [change for change in found if change.lacks_permission]
             found = [*(Difference(change.text, remedy="Save it first if you need it") for change in found if "target" in change.sides), *unread]
         elif not record.states:
             found.insert(0, Difference(f"the move of {name} has not recorded its settings, so none go back to K3s"))
@@ -71,7 +71,7 @@ class ChangedApp:
         if has_gitops and earlier is None and not self._deletes:  # also without a difference: Talos may not have applied Git either
             self.say({"event": "note", "text": _GIT})
         loss = f"this deletes {name} on Talos, with" if self._deletes else f"{name} {'at first ' if has_gitops else ''}starts on K3s without"
-        asks = any(change.remedy and not change.lacks_permission for change in new)
+        asks = any(change.remedy for change in new)
         warning = f"Warning: {loss} the changes in the warnings above." if asks else ""
         if not self._deletes and carried is None:
             warning = f"{warning} {self._announce_newer_builds(context)}".strip()

@@ -1,8 +1,7 @@
 """Finds, while an app still serves on Talos, what would stop its rollback in the downtime or give its data a second writer."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
-from http import HTTPStatus
 from itertools import product
 
 from portkey_migrate.apps.workloads.admission import running_spec, starting_members, try_pod
@@ -10,10 +9,7 @@ from portkey_migrate.apps.workloads.next_pods import lack_of_nodes
 from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.workloads import TEMPLATES, claims_of_pods, is_on, pod_spec
-from portkey_migrate.core.errors import MigrateError, Unreachable
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.items import Undo
-from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import CLUSTERS, Member, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, warn
 from portkey_migrate.core.steps import inventory_of
@@ -24,9 +20,6 @@ from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods
 from portkey_migrate.inspection.assignment.references import settings_of
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.waiting import records_of_drains
-from portkey_migrate.journal.rows import NewRow
-from portkey_migrate.moves.checks.permissions import APPLY_ROLES, needed_for, not_granted
-from portkey_migrate.moves.recorded.stored_items import from_data
 from portkey_migrate.moves.rollback.renamed_claims import renamed_claims
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -34,26 +27,16 @@ _SCALE = ("scale", "--replicas=0")
 _STOPS = {"Deployment": _SCALE, "StatefulSet": _SCALE, "CronJob": ("patch", "-p", '{"spec":{"suspend":true}}')}
 
 
-def obstacles(context: Context, rows: Sequence[NewRow], *, may_wait: bool) -> Iterator[CheckResult]:
-    """Of the permissions, only those for recorded undos are required: the role of an earlier release has them too.
-
-    `may_wait`: an app that had no node on K3s before its move returns to that state, because its node can only be rolled back after it.
-    """
-    undone = ((item.step, row.change.call) for row in rows if row.change is not None and isinstance(item := from_data(row.item), Undo))
-    undos = (PlannedCall(verb, ref) for step, sent in undone for verb, ref in step.possible_calls(context) if verb == sent)
-    needed = {permission for permission in needed_for(context, undos) if not permission.without_it}
-    yield from (block(f"missing permission: {permission}", APPLY_ROLES) for permission in not_granted(context, sorted(needed)))
+def obstacles(context: Context, *, may_wait: bool) -> Iterator[CheckResult]:
+    """`may_wait`: an app that had no node on K3s before its move returns to that state, because its node can only be rolled back after it."""
     require_access_to_disks(context)
     yield statefulsets_keep_their_claims(replace(context, rolling_back=True))
     # A rollback waits for no Pod of a CronJob.
     stopped = [member for member in starting_members(inventory_of(context)) if member.kind != "CronJob" and not context.pods(member.ref("source"))]
-    for results in (_other_users(context), renamed_claims(context), *(_start_on_k3s(context, member, may_wait=may_wait) for member in stopped)):
-        try:
-            yield from results
-        except MigrateError as error:
-            if not isinstance(error, Unreachable) or error.status != HTTPStatus.FORBIDDEN:
-                raise
-            yield warn(f"not everything was checked, so {APPLY_ROLES}: {error.what}")
+    yield from _other_users(context)
+    yield from renamed_claims(context)
+    for member in stopped:
+        yield from _start_on_k3s(context, member, may_wait=may_wait)
 
 
 def _other_users(context: Context) -> Iterator[CheckResult]:

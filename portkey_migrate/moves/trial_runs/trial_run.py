@@ -126,8 +126,7 @@ class TrialRun:
         if not self.is_requested and self.side == "target" and policy_enforcer(context, "target") == "":
             raise Blocked("nothing on Talos is known to enforce NetworkPolicies, which cut a trial off")
         if lacking := [*map(str, not_granted(context, FOR_TRIAL if self.side == "target" else FOR_TRIAL_ON_K3S))]:
-            remedy = f"{APPLY_ROLES}, with their rules for `migrate try`"
-            raise _NotPermitted(f"missing permissions: {listed(lacking)}", why=remedy, hint="migrate roles")
+            raise _NotPermitted(f"missing permissions: {listed(lacking)}", why=APPLY_ROLES, hint="migrate roles")
         return context
 
     def _record_refusal(self, error: MigrateError, safe: str, refusal: type[Refused]) -> Refused:

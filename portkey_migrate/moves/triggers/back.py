@@ -32,6 +32,7 @@ from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
 from portkey_migrate.moves.rollback.without_talos import is_postponed, target_has_ended
 from portkey_migrate.moves.state_machines.lifecycle import RESUME_ROLLBACK
 from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, CONTINUE, ROLLBACK, WAIVE
+from portkey_migrate.moves.subjects.missing_permissions import require_for_rollback
 from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.subjects.waiting import check_until
 from portkey_migrate.moves.triggers.forward import Advance, refuse_outside_window
@@ -87,7 +88,7 @@ class _Back(Model):
         """`serves`: the app has not stopped on Talos. Otherwise a refusal saves no downtime, so less is checked."""
         results, rows = [registry.check_by_id("rollback-is-possible").run(context.refresh())], self.rows()[0]
         if serves and results[0].passes and "target" in context.identity and any(row.item.get("effect") == "starts:source" for row in rows):
-            results += obstacles(context, rows, may_wait=may_wait)
+            results += obstacles(context, may_wait=may_wait)
         if not (result := worst_of(results, results[0])).passes:
             what, hint = f"rollback-is-possible: {result.message}", Hint(f"migrate rollback {arguments(self.subject.id)}", "after that fix")
             raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)
@@ -185,6 +186,7 @@ class Rollback(_Back):
 
     @Rule("rollback-is-safe", "The checks that the move stored with its rollback pass", only_if_clear=True)
     def rollback_is_safe(self) -> None:
+        require_for_rollback(self._context, self.rows()[0])
         ids = self.method.rollback_checks
         if self.subjects.switchover_attempted(self.subject):
             self.refuse_obstacles(self._context, serves=not self.method.outage_task, may_wait=not self.is_named)
@@ -318,6 +320,7 @@ class Waive(_Back):
         self._waived_rows = self.needs.waive(self.waiver, super().rows()[0], self.changes, self._refuse_impossible)
 
     def _refuse_impossible(self) -> None:
+        require_for_rollback(self.needs.context, ())  # the waiver has not chosen its rows yet
         if not self.needs.is_rolling_back():  # a rollback that was begun has to end
             self.every_step_has_an_undo()
             _refuse_while_needed(self.subjects, self.subject, talos_is_off=self.waiver.talos_is_off)
@@ -359,6 +362,8 @@ class ResumeRollback(_Back):
     def record(self) -> None:
         """The journal has it already. The app can have changed since, but nobody is asked while its users are down."""
         rows = self.subjects.journal.rows(self.transition.id)
+        if self.subject.kind == "app":
+            require_for_rollback(self.subjects.context(self.subject, self.transition), [row for row in rows if row.done_at is None])
         if not (self.transition.by_itself or has_attempt(rows, "starts:source") or any(map(is_postponed, rows))):
             warning = self.changes.warning([row.name for row in rows if row.done_at is None])
             if warning and not outages.is_down(self.subjects.journal.transitions(self.subject.id)):

@@ -40,12 +40,6 @@ def _with_own_objects(role: Mapping[str, Any], group: str, resource: str, names:
     return {**role, "rules": [*role["rules"], *rules]}
 
 
-def further_rules(permissions: Iterable[Permission], granted: Iterable[Permission]) -> list[dict[str, Any]]:
-    """The rules for permissions that are not granted yet."""
-    known = _verbs(granted)
-    return _rules({resource: verbs - known.get(resource, set()) for resource, verbs in _verbs(permissions).items()})
-
-
 def _verbs(permissions: Iterable[Permission]) -> dict[tuple[str, str], set[str]]:
     """By group and resource."""
     verbs: dict[tuple[str, str], set[str]] = {}
@@ -61,5 +55,5 @@ def _verbs(permissions: Iterable[Permission]) -> dict[tuple[str, str], set[str]]
 
 def _rules(verbs: Mapping[tuple[str, str], set[str]]) -> list[dict[str, Any]]:
     """One rule for all resources of a group with the same verbs."""
-    together = grouped(((group, tuple(sorted(allowed))), resource) for (group, resource), allowed in sorted(verbs.items()) if allowed)
+    together = grouped(((group, tuple(sorted(allowed))), resource) for (group, resource), allowed in sorted(verbs.items()))
     return [{"apiGroups": [group], "resources": resources, "verbs": list(allowed)} for (group, allowed), resources in together.items()]

@@ -60,8 +60,7 @@ def test_cron_job_that_first_ran_after_the_preparation_gets_its_digest_before_th
     assert list(wanted.values()) == [[{"name": "job", "image": "busybox:1.35@sha256:1"}]]
 
 
-@pytest.mark.parametrize(("may_patch", "images"), [(True, ["busybox:1.35@sha256:1"]), (False, [])])
-def test_workload_whose_owner_has_applied_its_tag_is_pinned_again_if_the_role_allows_it(monkeypatch, may_patch, images):
+def test_workload_whose_owner_has_applied_its_tag_is_pinned_again(monkeypatch):
     inventory = make_inventory("shop", make_image("shop", "image"))
     inventory = replace(inventory, members=(Member("Deployment", "shop", 1, "shop"),), objects=("Deployment/shop/shop",))
     step = PinImagesAgain("Deployment", "shop", "shop")
@@ -69,9 +68,9 @@ def test_workload_whose_owner_has_applied_its_tag_is_pinned_again_if_the_role_al
 
     monkeypatch.setattr("portkey_migrate.apps.workloads.images.running_digests", lambda *_: {"job": "sha256:1"})
     deployment = {"spec": {"template": {"spec": {"containers": CONTAINERS}}}}
-    context = context_of(cluster(deployment), cluster(deployment, allowed=may_patch))
-    assert [containers[0]["image"] for containers in step.desired(Observation(deployment), context).values()] == images
-    assert [verb for verb, _ in step.possible_calls(context)] == ["get"]
+    context = context_of(cluster(deployment), cluster(deployment))
+    assert [containers[0]["image"] for containers in step.desired(Observation(deployment), context).values()] == ["busybox:1.35@sha256:1"]
+    assert [verb for verb, _ in step.possible_calls(context)] == ["get", "annotate"]
 
 
 def test_helm_takes_the_place_of_migrate_among_the_managers():

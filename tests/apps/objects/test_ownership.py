@@ -29,11 +29,10 @@ def copy(**annotations):
     return secret(annotations={MADE_BY: "pm", **annotations}, managedFields=[OURS])
 
 
-def cluster(manifest, *, allowed=True, refusal=""):
+def cluster(manifest, *, refusal=""):
     return SimpleNamespace(
         read=lambda _: Observation(manifest),
         api_versions=lambda _: ["v1"],
-        can_i=lambda **_: {"allowed": allowed},
         refusal_of_patch=lambda *_, **__: refusal,
     )
 
@@ -48,13 +47,12 @@ def observe(step, context):
     return step.observe(step.ref(context), context, attempted=False)
 
 
-@pytest.mark.parametrize(("obstacle", "words"), [({"allowed": False}, "may not patch"), ({"refusal": "password hunter2"}, "refuses a patch")])
-def test_patch_that_would_be_refused_is_only_a_warning(obstacle, words):
-    context = context_of(cluster(secret()), cluster(copy(), **obstacle))
+def test_patch_that_would_be_refused_is_only_a_warning():
+    context = context_of(cluster(secret()), cluster(copy(), refusal="password hunter2"))
     change = STEP.first_change(observe(STEP, context), context)
     result = STEP.verify(change, context)
     assert (change.is_noop, result.verdict) == (True, "warn")
-    assert words in result.message
+    assert "refuses a patch" in result.message
     assert "hunter2" not in f"{change} {result}"
 
 

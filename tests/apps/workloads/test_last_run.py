@@ -9,7 +9,7 @@ from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import Change, Observation
+from portkey_migrate.core.model import Observation
 from tests.support.journals import EMPTY_PLAN
 
 EARLY, LATE, NOW = "2026-01-01T08:00:00Z", "2026-01-01T09:00:00Z", "2026-01-01T09:30:00Z"
@@ -24,9 +24,9 @@ def is_silent(_ref):
     raise Unreachable("the target cluster does not answer")
 
 
-def rollback_context(read_target, *, allowed=True, jobs=()):
+def rollback_context(read_target, *, jobs=()):
     target = SimpleNamespace(read=read_target, list=lambda *_: (jobs, "1"))
-    systems = {"source": SimpleNamespace(can_i=lambda *_, **__: {"allowed": allowed}), "target": target}
+    systems = {"source": SimpleNamespace(), "target": target}
     clock = SimpleNamespace(now=lambda: datetime(2026, 1, 1, 9, 30, tzinfo=UTC))
     return Context("app/shop", "pm", clock, systems, None, None, plan=EMPTY_PLAN, migration=NothingBegun(), rolling_back=True)
 
@@ -45,15 +45,6 @@ def test_run_that_the_status_lacks_is_known_from_its_job():
     assert BACK.desired(cron_job(EARLY), rollback_context(lambda _: cron_job(EARLY), jobs=jobs)) == {"status.lastScheduleTime": LATE}
 
 
-def test_role_that_cannot_list_jobs_goes_by_the_status():
-    def refuse(*_):
-        raise Unreachable("jobs.batch is forbidden", status=403)
-
-    context = rollback_context(lambda _: cron_job(LATE))
-    context.systems["target"].list = refuse
-    assert BACK.desired(cron_job(EARLY), context) == {"status.lastScheduleTime": LATE}
-
-
 def test_silent_talos_may_have_made_every_run():
     assert BACK.desired(cron_job(EARLY), rollback_context(is_silent)) == {"status.lastScheduleTime": NOW}
 
@@ -64,9 +55,3 @@ def test_outage_of_talos_skips_no_run():
 
     with pytest.raises(Unreachable):
         BACK.desired(cron_job(EARLY), rollback_context(has_an_outage))
-
-
-def test_role_of_an_earlier_release_gets_a_warning():
-    context = rollback_context(lambda _: cron_job(LATE), allowed=False)
-    assert BACK.desired(cron_job(EARLY), context) == {}
-    assert BACK.verify(Change(BACK.ref(context), {}, {}), context).verdict == "warn"

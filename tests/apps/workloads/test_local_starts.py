@@ -90,17 +90,14 @@ def test_rollouts_resume_only_after_the_controller_has_seen_each_change():
     assert change.compare(template.read(kube, change.ref)) == "after"
 
 
-@pytest.mark.parametrize(("allowed", "refusal", "words"), [(False, "", "migrate roles"), (True, "a webhook demands Always", "a webhook")])
-def test_refused_change_only_warns(clusters, allowed, refusal, words):
-    clusters.source.rules = list
-    clusters.source.can_i = lambda **_: {"allowed": allowed}
-    clusters.source.refusal_of_patch = lambda *_: refusal
+def test_refused_change_only_warns(clusters):
+    clusters.source.refusal_of_patch = lambda *_: "a webhook demands Always"
     step = UseLocalImages("source", "Deployment", NAME, NAME)
     change = step.first_change(Observation({template.IMAGES: template.OWN, template.WORKLOAD: workload(NAME, OWN, 0)}), clusters.context())
     result = step.verify(change, clusters.context())
     assert change.is_noop
     assert result.verdict == "warn"
-    assert words in result.message
+    assert "a webhook" in result.message
 
 
 def test_running_workload_keeps_its_template(clusters):

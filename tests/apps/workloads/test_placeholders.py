@@ -29,9 +29,8 @@ def pods_on_talos(clusters):
     return clusters.target.get("Deployment")["spec"]["template"]["spec"]
 
 
-def change_of(clusters, step=STEP, *, allowed=True, priority=0, refuses=lambda _: False):
+def change_of(clusters, step=STEP, *, priority=0, refuses=lambda _: False):
     cluster = getattr(clusters, step.side)
-    cluster.can_i = lambda **_: {"allowed": allowed}
     cluster.dry_run_pod = lambda spec, **_: {"spec": {} if refuses(spec) else {**spec, "priority": priority}, "message": "exceeded quota"}
     return step.first_change(Observation(None), clusters.context())
 
@@ -84,18 +83,12 @@ def test_placeholder_has_no_higher_priority_than_any_pod(clusters, priority, exp
     assert change_of(clusters).sent_only.get("spec.priorityClassName") == expected
 
 
-@pytest.mark.parametrize(("obstacle", "text"), [({"allowed": False}, "roles"), ({"refuses": bool}, "exceeded quota"), ({"priority": 5}, "preempt")])
+@pytest.mark.parametrize(("obstacle", "text"), [({"refuses": bool}, "exceeded quota"), ({"priority": 5}, "preempt")])
 def test_move_goes_on_with_a_warning_if_there_can_be_no_placeholder(clusters, obstacle, text):
     clusters.target.put(make_object("Pod", "other", "elsewhere", spec={"priority": 0}))
     change = change_of(clusters, **obstacle)
     result = STEP.verify(change, clusters.context())
     assert (change.is_noop, result.verdict, text in result.message) == (True, "warn", True)
-
-
-@pytest.mark.parametrize(("allowed", "verdict"), [(True, "skip"), (False, "block")])
-def test_role_that_allows_no_placeholder_stops_the_move(clusters, allowed, verdict):
-    clusters.target.can_i = lambda **_: {"allowed": allowed}
-    assert target_can_run_the_pods(clusters.context()).verdict == verdict
 
 
 @pytest.mark.parametrize(

@@ -39,22 +39,19 @@ def test_role_of_one_cluster_is_a_manifest(migrate: Migrate, tmp_path: Path, mon
     assert "patch" in verbs_by_resource(role)["poddisruptionbudgets"]  # to leave relays out
     assert verbs_by_resource(role)["customresourcedefinitions"] == {"get"}  # to know that a cluster has no VolSync
     assert verbs_by_resource(role)["pods/log"] == {"get"}  # for trials, which a plan without the key has too
-    assert "patch" in verbs_by_resource(role)["deployments"]  # `permissions-suffice` warns without it
+    assert "patch" in verbs_by_resource(role)["deployments"]
     assert "The clusters could not be read" in result.err
     assert json.loads(migrate("roles", side, "-o", "json").out) == role
 
 
-def test_optional_rules_are_comments_that_say_what_they_are_for(migrate: Migrate, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without the first `#` of each line, they are a part of the role."""
+def test_role_has_the_rules_for_a_trial_that_the_plan_skips(migrate: Migrate, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """`migrate try` needs them, and the messages about Pods need some."""
     shutil.copytree(PLAN, tmp_path / "home")
     monkeypatch.chdir(tmp_path / "home")
     apps = yaml.safe_load(Path("phases/apps.yaml").read_text(encoding="utf-8"))
-    apps["defaults"] = {**apps.get("defaults", {}), "trial": "skip"}  # a trial needs these rules
+    apps["defaults"] = {**apps.get("defaults", {}), "trial": "skip"}
     Path("phases/apps.yaml").write_text(yaml.safe_dump(apps), encoding="utf-8")
-    text = migrate("roles", "target").out
-    assert not {"events", "pods/log"} & set(verbs_by_resource(yaml.safe_load(text)))
-    assert "# Without these rules, messages about Pods do not include the end of their log:\n#  - apiGroups" in text
-    role = yaml.safe_load(text.replace("\n#  ", "\n  "))
+    role = yaml.safe_load(migrate("roles", "target").out)
     assert verbs_by_resource(role)["pods/log"] == {"get"}
     assert verbs_by_resource(role)["events"] == {"get", "list", "watch"}
 
@@ -64,21 +61,27 @@ def test_role_of_the_lab_is_the_printed_one(tmp_path: Path) -> None:
     """So each test in the lab shows that the printed permissions are enough."""
     with lab_operator(tmp_path, world="portkey-apps") as operator:
         printed = json.loads(operator.run_command("roles", "-o", "json").out)
-        manifests = [operator.run_command("roles", side).out.replace("\n#  ", "\n  ") for side in ("source", "target")]
     assert printed["incomplete"] == ""
-    rules = [rule for manifest in manifests for rule in yaml.safe_load(manifest)["rules"]]
+    rules = [*role["rules"] for role in printed["clusterRoles"].values()]
     allowed = {(verb, group, resource) for rule in rules for group in rule["apiGroups"] for resource in rule["resources"] for verb in rule["verbs"]}
     granted = {(verb, group, resource) for rule in ROLE for group in rule.groups for resource in rule.resources for verb in rule.verbs}
     assert granted - allowed == {("patch", "discovery.k8s.io", "endpointslices")}  # for UDP, which no app of this world has
-    required = {
-        (verb, group, resource)
-        for role in printed["clusterRoles"].values()
-        for rule in role["rules"]
-        for group in rule["apiGroups"]
-        for resource in rule["resources"]
-        for verb in rule["verbs"]
-    }
-    assert required - granted == set()
+    assert allowed - granted == set()
+
+
+@pytest.mark.world("fork", "subprocess", "sleep")
+def test_role_covers_the_rollback_of_an_app_that_has_left_the_plan(tmp_path: Path) -> None:
+    shutil.copytree(PLAN.with_name("two-apps"), tmp_path / "home")
+    with lab_operator(tmp_path, "small", tmp_path / "home") as operator:
+        assert operator.run_command("advance", "app", "alpha", "-y", "--confirm", "two-apps").code == 0
+        operator.change_plan("apps:", "apps: {}")
+        operator.change_plan("  alpha:", "# alpha:")
+        operator.change_plan("  beta:", "# beta:")
+        operator.change_plan("  - app: alpha\n", "", "1-first.yaml")
+        next(operator.home.glob("phases/2-*.yaml")).unlink()
+        after = operator.run_command("roles", "target")
+    assert after.code == 0, after.err
+    assert verbs_by_resource(yaml.safe_load(after.out))["deployments/scale"] == {"patch"}
 
 
 def test_shipped_plan_needs_permissions_for_machines(migrate: Migrate, repo: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -110,10 +110,9 @@ def test_missing_permission_for_an_undo_is_refused(vault):
     assert "patch ReplicaSet in vaultwarden" in refusal(vault)
 
 
-def test_role_that_may_not_look_gives_a_warning(vault):
+def test_role_that_may_not_look_is_refused(vault):
     happen(vault, "role-without-jobs")
-    assert "not everything was checked" in vault.expect(0, "rollback app vaultwarden -y")
-    assert_is_back(vault)
+    assert "list Job in the cluster on Talos" in refusal(vault)
 
 
 def test_automatic_rollback_asks_and_refuses_nothing(owner):

@@ -117,7 +117,7 @@ def test_drain_needs_the_permission_to_evict(home: Home) -> None:
     """A role for `pods` does not include it."""
     context, step = home.context(), Drain("source", "metal2")
     context.migration.planned_calls = lambda: [PlannedCall(verb, ref) for verb, ref in step.possible_calls(context)]
-    assert [str(one) for one in permissions.needed_for(context, context.migration.planned_calls())] == [
+    assert [str(one) for one in permissions.needed_for(context.migration.planned_calls())] == [
         "create Pod/eviction in the cluster on K3s", "list PodDisruptionBudget in the cluster on K3s",
     ]  # fmt: skip
 

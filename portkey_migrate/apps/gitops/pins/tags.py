@@ -30,10 +30,6 @@ class ResolveTags(MakePlaceholder):
     def batch(self) -> str:
         return self.kind
 
-    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        """Any other move has placeholders on Talos before."""
-        return () if inventory_of(context).moves_alone else [(verb, self.ref(context)) for verb in self.verbs]
-
     def _member(self, context: Context) -> Member:
         return member_at(context, Ref(self.side, self.workload, self.namespace, self.member))
 

@@ -1,22 +1,20 @@
 """The permissions that the plan needs, from the list that `permissions-suffice` asks for."""
 
-from collections.abc import Iterable
-
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.roles import Manifest, Roles
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
-from portkey_migrate.core.groups import grouped
 lazy from portkey_migrate.commands.session import roles
 lazy from portkey_migrate.commands.session.session import Viewer
 lazy from portkey_migrate.core.cluster.context import Context
+lazy from portkey_migrate.core.model import App
 lazy from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
 lazy from portkey_migrate.moves.checks import permissions
 lazy from portkey_migrate.moves.checks.last_comparison import RENEWING_KINDS
-lazy from portkey_migrate.moves.checks.permissions import Permission
+lazy from portkey_migrate.moves.subjects.subjects import Subjects
 lazy from portkey_migrate.systems.ceph import capabilities
-lazy from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules, with_journal_copy, with_lease
+lazy from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, with_journal_copy, with_lease
 
 
 @click.command("roles", cls=run_command.Verb, busy="Listing the permissions")
@@ -33,47 +31,43 @@ def command(side: str | None, shared: run_command.SharedOptions) -> None:
         page = _roles(viewer)
     run_command.warn_unverified(shared.state_folder)
     if side is not None and page.incomplete:
-        printing.notice(page._replace(roles={}, optional_rules={}, optional=(), privileges=(), capabilities={}))
-    printing.result(Manifest(page.roles[side], page.optional_rules[side]) if side is not None else page, shared.output)
+        printing.notice(page._replace(roles={}, privileges=(), capabilities={}))
+    printing.result(Manifest(page.roles[side]) if side is not None else page, shared.output)
 
 
 def _roles(viewer: Viewer) -> Roles:
     contexts, incomplete = _contexts(viewer)
-    listed = {permission._replace(namespace="", without_it="") for context in contexts for permission in permissions.permissions_of(context)}
-    listed |= {permission._replace(namespace="") for context in contexts for permission in permissions.optional_permissions(context)}
+    listed = {permission._replace(namespace="") for context in contexts for permission in permissions.permissions_of(context)}
     calls = roles.calls_of_tasks(viewer.plan)
     listed |= {permissions.of_task(verb, ref) for verb, ref in calls if ref.system in permissions.SIDES}
     listed.add(permissions.Permission("list", "source", ALL_KINDS))  # to find the objects of each app, and for an export
-    listed |= {permissions.Permission("list", "target", kind) for kind in RENEWING_KINDS}  # the checks of settings warn without it
-    listed |= {permissions.Permission("list", "target", kind) for kind in BACKUP_KINDS}  # `migrate finish` warns without it
-    # Only its definition tells a cluster without VolSync from one that is starting.
-    listed |= {permissions.Permission("get", side, "CustomResourceDefinition") for side in permissions.SIDES}
-    required = {permission for permission in listed if not permission.without_it}
-    optional = (permission for permission in sorted(listed) if permission._replace(without_it="") not in required)
-    by_consequence = grouped((permission.without_it, permission) for permission in optional)
+    listed |= {permissions.Permission("list", "target", kind) for kind in RENEWING_KINDS}  # for the checks of settings
+    listed |= {permissions.Permission("list", "target", kind) for kind in BACKUP_KINDS}  # for `migrate finish`
+    listed |= {permissions.Permission("get", side, "CustomResourceDefinition") for side in permissions.SIDES}  # tasks look for VolSync too
 
-    def on(side: str, several: Iterable[Permission]) -> list[tuple[str, str, str]]:
-        return [(permission.verb, permission.kind, permission.subresource) for permission in several if permission.side == side]
+    def on(side: str) -> list[tuple[str, str, str]]:
+        return [(permission.verb, permission.kind, permission.subresource) for permission in listed if permission.side == side]
 
     volumes = [
         volume for context in contexts if context.inventory is not None and permissions.uses_rbd(context) for volume in context.inventory.images
     ]
     pools = sorted({volume.pool for volume in volumes} - {""})
     return Roles(
-        {side: with_journal_copy(with_lease(cluster_role(on(side, required)))) for side in permissions.SIDES},
-        {
-            side: [(what, further_rules(on(side, several), on(side, required))) for what, several in by_consequence.items() if on(side, several)]
-            for side in permissions.SIDES
-        },
-        [f"{', '.join(map(_short, several))}. Without it, {what}" for what, several in by_consequence.items()],
+        {side: with_journal_copy(with_lease(cluster_role(on(side)))) for side in permissions.SIDES},
         roles.privileges_of(viewer.plan),
         capabilities(pools, removes_entries=any(map(permissions.removes_blocklist_entries, contexts))) if volumes else {},
         incomplete,
     )
 
 
-def _short(permission: Permission) -> str:
-    return f"{permission.verb} {permission.kind}{f'/{permission.subresource}' if permission.subresource else ''} ({permission.side})"
+def _begun_apps(subjects: Subjects) -> dict[str, App]:
+    """The apps that can be rolled back, also if they are no longer in the plan."""
+    apps = {}
+    for subject in subjects.journal.subjects():
+        life = subjects.full_lifecycle(subject)
+        if subject.state not in (life.first, *life.one_way) and isinstance(entry := subjects.entry(subject), App):
+            apps[subject.name] = entry
+    return apps
 
 
 def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
@@ -82,7 +76,7 @@ def _contexts(viewer: Viewer) -> tuple[list[Context], str]:
     Nodes, and apps that cannot be read from the clusters, get the typical context of their method.
     """
     out, incomplete = [], ""
-    for name, app in viewer.plan.apps.items():
+    for name, app in {**_begun_apps(viewer.subjects), **viewer.plan.apps}.items():
         subject = viewer.subjects.find(f"app/{name}")
         if not incomplete:
             try:

@@ -145,7 +145,7 @@ def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
     case.init(trials=True)
     refuse_a_name_for_the_api_server(case)
     assert case.accept_losses(case.migrate("advance app dnsmasq -y", status=3)) == ["app/dnsmasq:client-address"]
-    case.use_printed_roles(also="migrate refresh")
+    case.use_printed_roles()
 
     case.migrate("advance app dnsmasq --to prepared -y")
     on_talos = shared_address(case, *services)

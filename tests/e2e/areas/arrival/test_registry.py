@@ -86,7 +86,7 @@ def test_app_moves_and_returns_without_the_registry(case):
     digest = prepare(case, app)
     registry = case.site.registry
     before = specs(case.source, app)
-    case.use_printed_roles(also="migrate try")
+    case.use_printed_roles()
     case.migrate(f"advance app {app} --to protected", answer=agreeing_after(registry.switch_off))
     assert case.served_by(f"http://{app}.home.arpa/") == "cellar"
     assert policies(case.target, app) == {"Always"}

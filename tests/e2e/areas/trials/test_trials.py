@@ -125,7 +125,7 @@ def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
     wait_for_the_end_of_earlier_trials(case)
     before = leftovers(case)
     folder = case.source.volume_folder("drafts", "drafts")
-    case.use_printed_roles(also="migrate try")
+    case.use_printed_roles()
 
     (folder / "crash").write_text("cellar")
     output = case.migrate("try app drafts", status=3, answer=lambda _: "y")

@@ -1,7 +1,7 @@
 """The fence, which blocks the Pod starts of one app. It is created while `prepared`, and the downtime changes only one value.
 
-It is an admission policy that a label of the namespace switches (facts/kubernetes#admission-policies). Before Kubernetes 1.30, and in moves of
-earlier releases, it is a ResourceQuota of 0 Pods for the whole namespace (facts/kubernetes#quota-of-zero-pods). A workload that cannot start its
+It is an admission policy that a label of the namespace switches (facts/kubernetes#admission-policies). Before Kubernetes 1.30, it is a
+ResourceQuota of 0 Pods for the whole namespace (facts/kubernetes#quota-of-zero-pods). A workload that cannot start its
 Pods retries at growing intervals. A recipe therefore closes the fence just before a scale to 0, and opens it before a scale up.
 """
 
@@ -84,8 +84,6 @@ class Fence(Step):
         return hard if observed.object is not None else {**hard, MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        if context.inventory is None or not context.inventory.has_relays:
-            return {**WITHOUT_HELPER_PODS, **self._stamp(context)}
         without_relays = {"scopeName": "PriorityClass", "operator": "NotIn", "values": [RELAY_PRIORITY]}
         scopes = {path: {"matchExpressions": [*scopes["matchExpressions"], without_relays]} for path, scopes in WITHOUT_HELPER_PODS.items()}
         return {**scopes, **self._stamp(context)}
@@ -222,7 +220,7 @@ class MakeFencePolicy(_OfPolicy):
         return fence_policy.policy(inventory_of(context), self.namespace)
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """Also deletes one that an earlier move has left: without the label, it would block the app for ever."""
+        """Also deletes one that a previous move of the app has left: without the label, it would block the app for ever."""
         return (Change(change.ref, {MADE_BY_FIELD: context.key}, None),)
 
 
@@ -293,7 +291,7 @@ def objects_of_fence(inventory: AppInventory) -> list[tuple[str, str, str]]:
 
 
 def _switches(side: Side, inventory: AppInventory, *, closed: bool) -> list[Fence]:
-    kind = inventory.fence(side)
+    kind = inventory.fences[side]
     step = LabelFence if kind == BY_POLICY else Fence
     return [] if kind == NO_FENCE else [step(side, namespace, closed, own_name=inventory.own_name) for namespace in inventory.namespaces]
 
@@ -326,7 +324,6 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
         f"{namespace}/{quota['metadata']['name']} on {CLUSTERS[side]}"
         for side in context.sides
         for namespace in inventory.namespaces
-        if not inventory.has_namespace_fence
         for quota in context.list(side, "ResourceQuota", namespace)
         if has_prefix(name := quota["metadata"]["name"], FENCE) and name != of_app(FENCE, inventory.own_name) and value_at(quota, MADE_BY_FIELD)
     ]
@@ -334,16 +331,11 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
         what = f"ResourceQuota {listed(quotas)} belongs to the move of another app, and blocks the Pods of this app too"
         return block(what, Fix("roll that app back first", "migrate rollback app NAME --to planned"), value=len(quotas), threshold=0, cluster="both")
     runs_on_both = context.app is not None and context.app.method == "stateless"
-    if runs_on_both or inventory.fence("source") != BY_QUOTA:
+    if runs_on_both or inventory.fences["source"] != BY_QUOTA:
         return ok("no quota blocks Pod starts on K3s", value=0, threshold=0, cluster="both")
-    # The role of an earlier release can list only these kinds.
-    found = neighbours(context, inventory, ("Deployment", "StatefulSet")) if inventory.has_namespace_fence else neighbours(context, inventory)
-    blocked = [str(neighbour) for neighbour in found]
+    blocked = [str(neighbour) for neighbour in neighbours(context, inventory)]
     values = {"value": len(blocked), "threshold": 0, "cluster": "source"}
     if not blocked:
         return ok(f"only the app runs in {listed(inventory.namespaces)}", **values)
-    if inventory.has_namespace_fence:
-        again = Fix("prepare the app again", back_to_planned(context.subject))
-        return block(f"an earlier release prepared the app, and its quota would also block the Pods of {listed(blocked)}", again, **values)
     fix = ["upgrade K3s to 1.30 or newer first", "or, if these are not part of the platform, add them to `select` of the app in phases/apps.yaml"]
     return block(f"K3s is older than 1.30, so a quota has to block Pod starts, and it would also block {listed(blocked)}", fix, **values)

@@ -92,7 +92,6 @@ def read_adopted(app: App, context: Context) -> AppInventory:
         own_name=own_name(app.name),
         fences={"source": NO_FENCE, "target": NO_FENCE},
         strategy=app.strategy,
-        traffic=BY_RELAYS,
         adoption=Adoption(tuple("/".join(place) for place in stand_ins if context.exists(Ref("target", "ReplicaSet", *place)))),
     )
     if on_k3s is not None and app.moves_alone:
@@ -112,7 +111,7 @@ def _with_k3s(app: App, inventory: AppInventory, relays: Sequence[Relay], on_k3s
         if any(key.namespace == relay.namespace and service_selects(on_k3s.objects[key], relay.labels) for key in services)
     ]
     return replace(
-        fenced, fences={"source": BY_POLICY if fenced.fence("source") == BY_POLICY else NO_FENCE, "target": NO_FENCE}, relays=tuple(selected)
+        fenced, fences={"source": BY_POLICY if fenced.fences["source"] == BY_POLICY else NO_FENCE, "target": NO_FENCE}, relays=tuple(selected)
     )
 
 

@@ -33,7 +33,6 @@ from portkey_migrate.inspection.network.route_addresses import controller_addres
 from portkey_migrate.inspection.nodes.machine_data import HOST_PATHS
 from portkey_migrate.inspection.platform.planned_copy import has_copy_task, read_fates
 from portkey_migrate.traffic.addresses.pools import read_open_ports
-from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
 from portkey_migrate.traffic.network_needs import read_network_needs
 from portkey_migrate.traffic.relays.discovery import read_relays, twin_of
 from portkey_migrate.traffic.routes import read_hosts
@@ -77,11 +76,9 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         generated=tuple(f"{key.namespace}/{key.name}" for key in generated),
         helm_charts=tuple(helm_commands(assigned.deployed_by, assignment.objects)),
         operator_state=operator_state,
-        traffic=BY_RELAYS,
         relays=read_relays(workloads, assignment) if app.moves_alone else (),
         **read_data(app, assignment, workloads, context, data),
     )
-    inventory = replace(inventory, called=called_by_earlier_moves(inventory, context))
     inventory = with_operators(app, replace(inventory, databases=_running_databases(inventory)), workloads, assignment, context, data)
     _refuse_unmoved_claims(app, assigned, workloads, inventory)
     _refuse_equal_names(app, inventory)

@@ -54,6 +54,7 @@ from portkey_migrate.machines.talos.discovery import survey
 from portkey_migrate.machines.talos.token_signing import needs_the_key
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.by_hand import read_adopted, refuse_if_moved_or_gone
+from portkey_migrate.moves.earlier_releases import inventories
 from portkey_migrate.moves.finish.discovery import changes_at_the_end, temporary_objects
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes.leftovers import EMPTY_NAMESPACE
@@ -65,6 +66,7 @@ from portkey_migrate.moves.state_machines.task import RELOCATION, TASK
 from portkey_migrate.systems.proxmox import proxmox_of
 from portkey_migrate.traffic.acme import task as traefik_certificates
 from portkey_migrate.traffic.addresses import ingress_address
+from portkey_migrate.traffic.earlier_releases.calls import with_led_callers
 
 
 class Kind[Found: Inventory]:
@@ -123,7 +125,6 @@ class Apps(Kind[AppInventory]):
     """The workloads that are moved together, with their data and their traffic."""
 
     name = "app"
-    inventory = AppInventory
     lifecycle = ONE_BY_ONE
     by_strategy: ClassVar = {tasks.ALL_AT_ONCE: ALL_AT_ONCE}
     by_method: ClassVar = {tasks.ADOPTED: ADOPTED}
@@ -143,15 +144,20 @@ class Apps(Kind[AppInventory]):
             return read_adopted(entry, context)
         if context.inventory is None:  # its move has not begun
             refuse_if_moved_or_gone(entry, context)
-        return with_fences(entry.name, read_inventory(entry, context, data), context)
+        return with_led_callers(with_fences(entry.name, read_inventory(entry, context, data), context), context)
+
+    def restore(self, recorded: Mapping[str, Any]) -> AppInventory | None:
+        return super().restore(inventories.completed(recorded)) if recorded else None
+
+    def inventory_of(self, recorded: Mapping[str, Any]) -> type[AppInventory]:
+        return inventories.class_of(recorded)
 
     def typical(self, name: str, data: str) -> AppInventory:
         members = tuple(Member(kind, name, 1, name) for kind in ("Deployment", "StatefulSet"))
         relay = Relay(name, name, {"app": name}, {"app": name}, (RelayPort(80),), has_policies=True, budgets=(name,), bridged_services=(name,))
         host, secret = Host(name, "/", name, name, name, 80, name), f"{name}/{name}"
         objects = tuple(f"{kind}/{name}/{name}" for kind in (*USUAL_KINDS, *(member.kind for member in members), host.kind))
-        app = AppInventory((name,), members, (host,), (secret,), "", "", objects=objects, owned=objects, traffic=BY_RELAYS, relays=(relay,))
-        app = replace(app, own_name=own_name(name), fences={"source": BY_POLICY, "target": BY_POLICY})
+        app = AppInventory((name,), members, (host,), (secret,), "", "", objects=objects, owned=objects, own_name=own_name(name), relays=(relay,))
         app = replace(app, open_ports=(OpenPort(name, name, UDP, 53, is_forwarded=True),))
         if data == "none":
             return app

@@ -20,6 +20,7 @@ from portkey_migrate.machines.k3s.reboots import PAUSE_REBOOTS_TASK
 from portkey_migrate.machines.proxmox.snapshots import VM_SNAPSHOTS_TASK
 from portkey_migrate.machines.recipes import CONVERT, CONVERT_STOPPED, CREATE
 from portkey_migrate.machines.talos.steps import BOOTSTRAP_TASK
+from portkey_migrate.moves.earlier_releases.recipes import for_every_release
 from portkey_migrate.moves.recipes.adopted import ADOPTION
 from portkey_migrate.moves.recipes.all_at_once import ALL_AT_ONCE_TASKS, at_once
 from portkey_migrate.moves.recipes.finish import FINISH_TASK
@@ -73,6 +74,6 @@ def method_for(name: str, strategy: str) -> Method | None:
     if name in _OF_COMMANDS:
         return _OF_COMMANDS[name]
     method = METHODS.get(name)
-    if method is None or method.kind != "app" or strategy != ALL_AT_ONCE:
+    if method is None or method.kind != "app":
         return method
-    return at_once(method)
+    return for_every_release(at_once(method) if strategy == ALL_AT_ONCE else method)

@@ -90,6 +90,7 @@ from portkey_migrate.machines.talos import steps as talos_steps
 from portkey_migrate.moves.checks import charts as charts_check
 from portkey_migrate.moves.checks import mixed_machines, permissions, prerequisites, restarts, whole_plan
 from portkey_migrate.moves.checks import rollback as rollback_checks
+from portkey_migrate.moves.earlier_releases.checks import for_every_release
 from portkey_migrate.moves.evening import dry_runs, image_sources, pulls
 from portkey_migrate.moves.recipes import adopted, leftovers
 from portkey_migrate.moves.trial import exports as trial_exports
@@ -156,7 +157,7 @@ def checks_of(module: ModuleType) -> list[CheckDefinition]:
 
 
 STEPS = dict(sorted({step.kind: step for module in MODULES for step in steps_of(module)}.items()))
-CHECKS = dict(sorted({check.id: check for module in MODULES for check in checks_of(module)}.items()))
+CHECKS = dict(sorted({check.id: for_every_release(check) for module in MODULES for check in checks_of(module)}.items()))
 
 
 def check_by_id(id_: str) -> CheckDefinition:

@@ -172,7 +172,7 @@ def _names_task_is_ahead(context: Context) -> bool:
 def no_name_needs_talos(context: Context) -> CheckResult:
     """Before the routes and relays of an app are deleted on Talos, none of its DNS names points there."""
     inventory = inventory_of(context)
-    if not inventory.has_relays or not context.migration.reached(context.subject, "prepared"):
+    if not context.migration.reached(context.subject, "prepared"):
         return skip("Talos sends no users to the app")
     wrong = [name for name in look_up(context, [inventory], as_recorded=True) if name.has_record_for("target")]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "target"}

@@ -95,7 +95,7 @@ def _guarding(policies: Sequence[Object]) -> list[str]:
 
 def _policies_of_new_stand_ins(context: Context) -> Iterator[tuple[str, list[str]]]:
     """The other apps to which this move opens a way from Talos, with their policies. K3s admits the entrance, so only Talos can refuse a caller."""
-    is_ahead = context.can_ask_talos and inventory_of(context).has_relays and not context.migration.reached(context.subject, "prepared")
+    is_ahead = context.can_ask_talos and not context.migration.reached(context.subject, "prepared")
     for stand_in in read_stand_ins(context) if is_ahead else ():
         refs = (ref for ref in stand_in.objects if ref.kind == "NetworkPolicy" and not stand_in.problem)
         new = (

@@ -13,7 +13,6 @@ from portkey_migrate.core.items import Check, Item, Undo, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.relays import OTHER_SIDE, Relay
 from portkey_migrate.core.steps import Step
-from portkey_migrate.traffic.earlier_releases.recipe import Rerouting
 from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay, EndBridge
 from portkey_migrate.traffic.relays.entrance import SIDES
 from portkey_migrate.traffic.relays.ingress_switch import AwaitTraefik, telling_host
@@ -47,19 +46,15 @@ _RULES_OF_NODES = 1.0
 
 @dataclass(frozen=True)
 class Traffic:
-    """The traffic of an app that has relays."""
+    """The traffic of one app."""
 
     inventory: AppInventory
-    note: ClassVar[str] = ""  # for the question before the switchover
 
-    def prepare(self, *, stops: bool) -> list[Item]:
+    def prepare(self) -> list[Item]:
         """After the entrances and the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""
         relays = (step for relay in self.inventory.relays for side in SIDES for step in (*way_from(side, relay), *keep_connections(side, relay)))
         for_tcp: list[Item] = [*guard_standby(self.inventory), *relays, Check("relays-are-ready")] if self.inventory.relays else []
         return [*udp.prepare(self.inventory), *for_tcp]
-
-    def remove(self, *, stops: bool) -> list[Item]:
-        return undo(self.prepare(stops=stops))
 
     # ---- an app that stops ----
 
@@ -248,7 +243,3 @@ def _pause(side: Side, before: str, relays: Sequence[Relay], seconds: float) -> 
 def _stops(item: Item, relay: Relay) -> bool:
     step = item.step if isinstance(item, Undo) else item
     return isinstance(step, (Scale, Suspend)) and (step.namespace, step.member) == (relay.namespace, relay.workload)
-
-
-def traffic_of(inventory: AppInventory) -> Traffic | Rerouting:
-    return Traffic(inventory) if inventory.has_relays else Rerouting(inventory)

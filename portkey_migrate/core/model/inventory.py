@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from portkey_migrate.core.model.changes import Fields, Ref
 from portkey_migrate.core.model.hardware import DataDisk, Hardware
 from portkey_migrate.core.model.operator_state import OperatorState
-from portkey_migrate.core.model.relays import BY_RELAYS, BY_ROUTES, Relay
+from portkey_migrate.core.model.relays import BY_RELAYS, Relay
 from portkey_migrate.core.model.relocation import Relocation
 from portkey_migrate.core.model.tasks import ROLLING, CopiedObjects
 from portkey_migrate.core.model.ways import COPY, DISK, EXPORT, REBIND, REMOUNT
@@ -58,7 +58,7 @@ class Host:
     protocol: str = HTTP  # HTTP, TCP or UDP
     service_namespace: str = ""  # "": that of the route
     served_by: str = ""  # "KIND/namespace/name" of its IngressClass or Gateway, or `traefik`; "": the controller that the plan names
-    source_address: str = ""  # at which that controller serves on the source; "": unknown, or an earlier release began the move
+    source_address: str = ""  # at which that controller serves on the source; "": unknown
     target_address: str = ""  # the same on the target, when the move began
     listener_port: int = 0  # on which that controller serves it; 0: the usual one of HTTP or HTTPS
     is_external: bool = False  # its Service leads to another computer, which no move stops or starts
@@ -121,7 +121,6 @@ class NetworkNeeds:
     udp_services: tuple[str, ...] = ()  # "namespace/name" of its Services with a port that is not TCP
     udp_calls: tuple[str, ...] = ()  # the same for the Services of other apps that its settings name
     cluster_ips: Mapping[str, str] = field(default_factory=dict)  # that it names or fixes → "namespace/name" of their Service
-    pod_networks: tuple[str, ...] = ()  # only earlier releases record it
     callers: tuple[str, ...] = ()  # "KIND namespace/name" of the other workloads whose settings name one of its Services
 
 
@@ -137,7 +136,7 @@ class Volume:
     pool: str = ""  # of a Ceph image
     image: str = ""  # "": it is not a Ceph image
     csi_secrets: tuple[str, ...] = ()  # "namespace/name" of each Secret that the CSI driver needs
-    way: str = ""  # one of `ways.py`; "": an earlier release began the move (see `AppInventory.way_of`)
+    way: str = REBIND  # one of `ways.py`
     share: str = ""  # "server:/path" if it is on a file server
     folder: str = ""  # the hostPath that Pods mount without a claim. The move creates the claim and the volume for it, on both clusters
     node: str = ""  # the node that has that folder, or the files of an exported local volume
@@ -166,17 +165,7 @@ class Database:
     member: str  # its `Member.label`
     container: str
     engine: str  # one of `volumes/database_scripts`
-    has_trial: bool = False  # its dump is restored as a test; False: an earlier release began the move
 
-
-@dataclass(frozen=True)
-class CalledService:
-    """A Service that Pods of another app call by its name."""
-
-    namespace: str
-    name: str
-    ports: Mapping[str, int]  # name → number
-    callers: tuple[str, ...]  # workloads, for messages
 
 
 @dataclass(frozen=True)
@@ -188,7 +177,6 @@ class ReplicatedCluster:
     link: Relay  # leads a replica to the primary on the other side
     claims: tuple[str, ...]  # on K3s. They stay there
     volumes: tuple[str, ...]  # the PersistentVolumes of these claims
-    tries_room: bool = False  # the role for a move of an earlier release lacks the permissions for that
 
     def ref(self, side: str) -> Ref:
         return Ref(side, "Cluster.postgresql.cnpg.io", self.namespace, self.name)
@@ -226,17 +214,15 @@ class AppInventory:
     shares: tuple[str, ...] = ()  # "server:/path" of each NFS folder that the members can write to
     concurrent_shares: tuple[str, ...] = ()  # those of them to which the plan lets other workloads write meanwhile
     databases: tuple[Database, ...] = ()
-    called: tuple[CalledService, ...] = ()  # its Services that other apps call
-    calls: tuple[CalledService, ...] = ()  # Services of other apps that it calls
     installed: bool = False  # the target has it already, stopped, in a namespace that others use too
     platforms: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # the products of each side, as in `Plan.platforms`
     deployed_by: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects with which Flux deploys it on the source
     objects: tuple[str, ...] = ()  # "KIND/namespace/name" of everything that a move copies because no GitOps engine creates it, in this order
-    owned: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects of this app alone; see `owns_whole_namespaces`
+    owned: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects of this app alone
     shared: tuple[str, ...] = ()  # "KIND/namespace/name" of the objects that it needs and that other apps use too
     shared_deployers: tuple[SharedDeployer, ...] = ()  # those of `deployed_by` and `applications` that deploy more than this app
-    own_name: str = ""  # ends the names of the objects that its move creates; see `has_namespace_fence`
-    fences: Mapping[str, str] = field(default_factory=dict)  # by side: the kind of its fence
+    own_name: str = ""  # ends the names of the objects that its move creates
+    fences: Mapping[str, str] = field(default_factory=lambda: {"source": BY_POLICY, "target": BY_POLICY})  # by side: the kind of its fence
     common_claims: tuple[str, ...] = ()  # "namespace/name" of its claims for shares that other workloads mount too
     strategy: str = ROLLING
     versions: tuple[tuple[str, str], ...] = ()  # "KIND/namespace/name" and `version_of` of each object, to notice a later change
@@ -252,14 +238,15 @@ class AppInventory:
     helm_charts: tuple[tuple[str, ...], ...] = ()  # for each HelmChart of K3s that deploys it: the same as a command of Helm
     extensions: tuple[str, ...] = ()  # "KIND//name" of its webhook configurations and APIServices, which Talos gets only when it runs there
     operator_state: OperatorState = field(default_factory=OperatorState)
+    traffic: str = BY_RELAYS  # how users and callers reach it on the other cluster
+    relays: tuple[Relay, ...] = ()  # (): no Service selects it, or the clusters never run together
+    replicated: tuple[ReplicatedCluster, ...] = ()
+    gitops_needs: tuple[str, ...] = ()  # "KIND/namespace/name" of the sources, variables, keys and accounts with which GitOps deploys it
 
     def address_of(self, host: Host, side: str) -> str:
         """The address at which a cluster served a host when the move began; "" if it is unknown."""
         own, planned = (host.source_address, self.source_address) if side == "source" else (host.target_address, self.target_address)
         return own or ("" if host.served_by else planned)
-
-    traffic: str = BY_ROUTES  # how users and callers reach it on the other cluster
-    relays: tuple[Relay, ...] = ()  # (): no Service selects it, or the clusters never run together
 
     @property
     def is_public(self) -> bool:
@@ -275,40 +262,8 @@ class AppInventory:
         """Whether a Service of the app leads to a relay during its downtime, so that new connections wait."""
         return any(relay.services for relay in self.relays)
 
-    @property
-    def has_relays(self) -> bool:
-        """Whether its move leaves routes and Services as they are. False: an earlier release began it."""
-        return self.traffic == BY_RELAYS
-
-    @property
-    def has_namespace_fence(self) -> bool:
-        """Whether an earlier release began its move, whose fence is the quota `pm-fence`: one for a namespace, and not one for each app."""
-        return not self.own_name
-
-    @property
-    def owns_whole_namespaces(self) -> bool:
-        """Whether an earlier release began its move, which took all in the app's namespaces for the app's, and recorded no list of objects."""
-        return not self.owned
-
-    @property
-    def tracks_changes(self) -> bool:
-        """Whether the versions of its objects are recorded. False for an installed app, and for a move of a release that recorded none."""
-        return bool(self.versions)
-
-    replicated: tuple[ReplicatedCluster, ...] = ()
-    gitops_needs: tuple[str, ...] = ()  # "KIND/namespace/name" of the sources, variables, keys and accounts with which GitOps deploys it
-
-    @property
-    def adapts_kustomizations(self) -> bool:
-        """Whether its move brings along what Flux needs, and relies on patches that leave the platform out. Earlier releases did neither."""
-        return bool(self.gitops_needs)
-
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)
-
-    def fence(self, side: str) -> str:
-        """The kind of its fence. Earlier releases have used a quota, and no fence for an installed app."""
-        return self.fences.get(side, NO_FENCE if self.installed else BY_QUOTA)
 
     @property
     def own_claims(self) -> tuple[str, ...]:
@@ -323,15 +278,8 @@ class AppInventory:
 
     @property
     def target_namespaces(self) -> tuple[str, ...]:
-        """Its namespaces, those of its routes, and those of the Services that it calls: a move creates them on the target."""
-        own = () if self.installed else (*self.namespaces, *self.route_namespaces)
-        return tuple(dict.fromkeys((*own, *(service.namespace for service in self.calls))))
-
-    def way_of(self, volume: Volume) -> str:
-        """The way of a volume. Earlier releases recorded one for all volumes of an app, as the storage of the source."""
-        if volume.way:
-            return volume.way
-        return COPY if self.platforms.get("source", {}).get("volumes") == "local-path" else REBIND if volume.image else REMOUNT
+        """Its namespaces and those of its routes, which a move creates on the target."""
+        return () if self.installed else (*self.namespaces, *self.route_namespaces)
 
     @property
     def moves_alone(self) -> bool:
@@ -341,12 +289,12 @@ class AppInventory:
     @property
     def copied(self) -> tuple[Volume, ...]:
         """The volumes whose files are copied or exported to new volumes."""
-        return tuple(volume for volume in self.volumes if self.way_of(volume) in (COPY, EXPORT))
+        return tuple(volume for volume in self.volumes if volume.way in (COPY, EXPORT))
 
     @property
     def reused(self) -> tuple[Volume, ...]:
         """The volumes whose data both clusters use, one after the other."""
-        return tuple(volume for volume in self.volumes if self.way_of(volume) in (REBIND, REMOUNT, DISK))
+        return tuple(volume for volume in self.volumes if volume.way in (REBIND, REMOUNT, DISK))
 
     @property
     def folders(self) -> tuple[Volume, ...]:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from portkey_migrate.core.model.changes import Ref, Side
 
-#: How users and callers reach a moved app. Earlier releases have rewritten its routes.
+#: How users and callers reach a moved app: through its rewritten routes on K3s, or through relays.
 BY_ROUTES, BY_RELAYS = "routes", "relays"
 #: A relay that is active has the labels of its workload's Pods. On standby it only runs.
 ACTIVE, STANDBY = "active", "standby"

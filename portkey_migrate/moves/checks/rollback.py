@@ -43,8 +43,7 @@ def rollback_is_possible(context: Context) -> CheckResult:
         if foreign and str(value_at(quota, "spec.hard.pods")) == "0":
             missing.append(f"ResourceQuota {quota['metadata']['name']} blocks Pod starts and was not created by this move")
     task, has_moved = address_task(context)
-    is_led_back = inventory.has_relays and "target" in context.identity  # by the relay on Talos, while that runs
-    if moved := task if has_moved and not is_led_back else "":
+    if moved := task if has_moved and "target" not in context.identity else "":  # while Talos runs, its relay leads users back
         missing.append("the address that users reach has moved to Talos")
     if not missing and not (claims := claims_have_their_volumes(context)).passes:
         return claims.changed(message=f"claims-have-their-volumes: {claims.message}")

@@ -27,7 +27,6 @@ from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.exports.steps import ExportObjects
 from portkey_migrate.data.volumes.host_path_fence import fence_host_paths
 from portkey_migrate.machines.proxmox.usb import carry_to_k3s, carry_to_talos
-from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced, fenced_for_calls
 from portkey_migrate.moves.evening.dry_runs import MakeBaselineNamespace
 from portkey_migrate.moves.evening.pulls import ask_registries, try_pulls
 from portkey_migrate.moves.recipes import arrival, ownership
@@ -111,7 +110,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             MakeBaselineNamespace(),
             Check("pods-pass-pod-security"),
             *try_pulls(inventory),
-            *_prepare_fence(inventory),
+            *prepare_fence("source", inventory, closed=False),
             *volumes.prepare_source(inventory),
             *back_up(inventory),
             *admit_exports("source", inventory),
@@ -125,7 +124,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.check_disks(inventory),
             *count_and_dump(app, inventory),
             Check("starts-need-no-registry"),
-            *close_fence("source", always_fenced(inventory)),
+            *close_fence("source", inventory),
             *scale("source", inventory, up=False),
             Check("source-is-quiet"),
             Check("node-is-responsive"),
@@ -136,7 +135,6 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *carry_to_talos(app),
             *map(MakeNamespace, inventory.target_namespaces),
             *prepare_fence("target", inventory, closed=True),
-            *(Fence("target", namespace, on=True) for namespace in fenced_for_calls(inventory)),
             *([] if inventory.installed else copy_secrets(inventory)),
             *(volumes.create_missing_claims(inventory) if inventory.installed else []),
             *admit_exports("target", inventory),  # another app can have brought the policies of the namespace
@@ -152,7 +150,6 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *carry_again(inventory.operator_state),
             *([Check("secrets-are-equal")] if inventory.generated else []),
             *open_fence("target", inventory),
-            *(Fence("target", namespace, on=False) for namespace in fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, required_checks=volumes.has_disks(inventory), switchover=True),
             *addresses.after_start_without_source(inventory),
             *target.gitops.create_extensions(inventory),
@@ -178,13 +175,7 @@ def _commit(inventory: AppInventory) -> list[Item]:
         *(ownership.return_on_talos(inventory) if inventory.installed else give_to_deployer(inventory)),
         *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),
         *(RemoveTemporary("NetworkPolicy", step.namespace, EXPORT_POLICY) for step in admit_exports("target", inventory)),
-        *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in fenced_for_calls(inventory)),
     ]
-
-
-def _prepare_fence(inventory: AppInventory) -> list[Step]:
-    """Earlier releases have created it when they closed it."""
-    return [] if inventory.has_namespace_fence else prepare_fence("source", inventory, closed=False)
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:
@@ -193,7 +184,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": [
             *volumes.bring_disks(inventory, "source"),
-            *undo(close_fence("source", always_fenced(inventory)), required_checks=(*SOURCE_HAS_ENDED, *volumes.has_disks(inventory))),
+            *undo(close_fence("source", inventory), required_checks=(*SOURCE_HAS_ENDED, *volumes.has_disks(inventory))),
             *carry_to_k3s(app),
             *arrival.carry_last_runs("source", inventory, other_has_ended=True),
             *arrival.use_local_images("source", inventory),
@@ -214,7 +205,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(admit_exports("source", inventory)),
             *undo(back_up(inventory)),
             *volumes.release_source(inventory),
-            *undo(_prepare_fence(inventory)),
+            *undo(prepare_fence("source", inventory, closed=False)),
             *undo([MakeBaselineNamespace(), *ask_registries(inventory)]),
         ],
     }

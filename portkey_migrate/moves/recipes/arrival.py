@@ -183,5 +183,5 @@ def _synced_with_tags(inventory: AppInventory) -> list[Member]:
 
 
 def say_where_names_lead(inventory: AppInventory) -> list[Item]:
-    """After a move or a rollback, when users are served again. A route of an earlier release serves only through K3s."""
-    return [Check("names-lead-to-the-app")] if inventory.hosts and (inventory.has_relays or not inventory.moves_alone) else []
+    """After a move or a rollback, when users are served again."""
+    return [Check("names-lead-to-the-app")] if inventory.hosts else []

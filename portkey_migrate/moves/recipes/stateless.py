@@ -11,29 +11,24 @@ from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.items import Check, Confirm, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
-from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced
 from portkey_migrate.moves.recipes import arrival, ownership
 from portkey_migrate.moves.recipes.stop_and_start import pause_target_again, prepare, remove
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
 from portkey_migrate.traffic.name_servers import ask_name_server
-from portkey_migrate.traffic.recipe import traffic_of
+from portkey_migrate.traffic.recipe import Traffic
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
-    question = Confirm(
-        f"The users of {app.name} are switched over to Talos. No downtime is expected, even for a rollback. "
-        f"To go back later: `migrate rollback app {app.name}`.{traffic.note} Continue?"
-    )
+    (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), Traffic(inventory)
     return {
         "prepared": prepare(app, inventory, stops=False),
         "started": [
             Check("both-sides-are-recorded"),
             *ownership.record_managers(inventory),
             *arrival.pin_images_again(inventory),
-            *open_fence("target", always_fenced(inventory)),
+            *open_fence("target", inventory),
             *traffic.make_room("target"),
             *scale("target", serving, up=True),
             *traffic.beside_target(),
@@ -44,7 +39,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "routed": [
             *source.gitops.pause(inventory),
             *platforms.check_paused(source, target),
-            *([question] if inventory.members or inventory.open_ports else []),  # otherwise each cluster goes on serving its own users
+            *([confirm_switchover(app)] if inventory.members or inventory.open_ports else []),  # otherwise each cluster goes on serving its own users
             Check("starts-need-no-registry"),
             Check("objects-are-as-prepared"),
             Check("no-data-ends-with-a-pod"),
@@ -65,24 +60,32 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *ownership.return_on_talos(inventory),
             *arrival.say_where_names_lead(inventory),
         ],
-        "committed": arrival.watched(inventory, _commit(inventory), stops=False),
+        "committed": commit(inventory),
     }
 
 
-def _commit(inventory: AppInventory) -> list[Item]:
+def confirm_switchover(app: App) -> Confirm:
+    return Confirm(
+        f"The users of {app.name} are switched over to Talos. No downtime is expected, even for a rollback. "
+        f"To go back later: `migrate rollback app {app.name}`. Continue?"
+    )
+
+
+def commit(inventory: AppInventory) -> list[Item]:
     _, target = platforms.clusters_of(inventory.platforms)
-    return [
+    items = [
         *release_fence(inventory),
         *ownership.return_on_talos(inventory, at_commit=True),
         *target.gitops.resume(inventory),
         *ownership.return_deployers_on_talos(inventory),
         *callers.commit(inventory),
     ]
+    return arrival.watched(inventory, items, stops=False)
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
-    (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
+    (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), Traffic(inventory)
     return {
         "prepared": [
             *pause_target_again(inventory),
@@ -100,7 +103,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *arrival.restore_own_images("source", inventory),
             *undo(target.gitops.create_extensions(inventory)),
-            *undo(open_fence("target", always_fenced(inventory))),
+            *undo(open_fence("target", inventory)),
             *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
             *arrival.carry_last_runs("source", inventory),
             *undo(scale("source", cron_jobs, up=False)),
@@ -111,7 +114,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *arrival.remove_placeholders_of_commit(inventory),
             *arrival.say_where_names_lead(inventory),
         ],
-        "planned": remove(app, inventory, stops=False),
+        "planned": remove(inventory, stops=False),
     }
 
 

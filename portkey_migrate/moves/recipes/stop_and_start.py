@@ -31,7 +31,7 @@ from portkey_migrate.moves.recipes import arrival, ownership
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
 from portkey_migrate.traffic.name_servers import ask_name_server
-from portkey_migrate.traffic.recipe import traffic_of
+from portkey_migrate.traffic.recipe import Traffic
 
 #: If an old Pod of the source is still running when its workload is started again, two Pods write to the data.
 SOURCE_HAS_ENDED = ("source-pods-have-ended",)
@@ -40,8 +40,7 @@ OUTAGE_STATES = ("quiesced", "transferred", "started")
 
 def _start_is_switchover(inventory: AppInventory) -> bool:
     """Whether users and callers on Talos reach the app as soon as it is ready. Each rollback after its start copies its files back (`CopyVolume`)."""
-    has_later_switchover = bool(inventory.relays) if inventory.has_relays else bool(inventory.hosts) and not inventory.called
-    return bool(inventory.copied or inventory.replicated) and not has_later_switchover
+    return bool(inventory.copied or inventory.replicated) and not inventory.relays
 
 
 def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
@@ -70,43 +69,40 @@ def count_and_dump(app: App, inventory: AppInventory) -> list[Item]:
     ]
 
 
-def _count_again(app: App, inventory: AppInventory) -> list[Item]:
+def count_again(app: App, inventory: AppInventory) -> list[Item]:
     """For a rollback, when users are served again. Only a move that has stopped the app can have lost rows."""
     stops = scale("source", inventory, up=False)
     return [Check("source-has-its-rows", follows=stops[0].name)] if stops and (inventory.databases or app.count) else []
 
 
 def try_dumps(inventory: AppInventory) -> list[TryDump]:
-    return [TryDump(database.namespace, database.member, database.container) for database in inventory.databases if database.has_trial]
+    return [TryDump(database.namespace, database.member, database.container) for database in inventory.databases]
 
 
 def back_up(inventory: AppInventory) -> list[Item]:
     """Safety copies by VolSync, while the app runs."""
-    return [*_backups(inventory), Check("backup-is-real", 1800.0)] if inventory.backups else []
-
-
-def _backups(inventory: AppInventory) -> list[Item]:
     places = (name.split("/") for name in inventory.backups)
-    return [SafetyBackup(namespace, replication_source, ("volsync-is-idle",)) for namespace, replication_source in places]
+    backups = [SafetyBackup(namespace, replication_source, ("volsync-is-idle",)) for namespace, replication_source in places]
+    return [*backups, Check("backup-is-real", 1800.0)] if backups else []
 
 
-def _confirm_downtime(app: App, inventory: AppInventory, note: str) -> Confirm:
+def confirm_downtime(app: App, inventory: AppInventory, *, start_is_switchover: bool) -> Confirm:
     """Each sentence is a line on the screen. `moves/questions/questions.py` replaces the braces when the operator is asked."""
     names = [f"{member.kind} {member.name}" for member in inventory.members]
     members = names[0] if len(names) == 1 else f"{len(names)} workloads"
     waiting = "{waiting}" if inventory.connections_can_wait else ""
-    switchover = "it starts on Talos" if _start_is_switchover(inventory) else "users reach Talos"
+    switchover = "it starts on Talos" if start_is_switchover else "users reach Talos"
     return Confirm(
         f"{app.name} stops on K3s and starts on Talos ({members}). "
         f"Expected downtime: {{down}}, limit {as_in_a_plan(app.outage)}{waiting}. "
         f"If it fails before {switchover}, it is rolled back automatically. "
         f"To go back later: `migrate rollback app {app.name}`, {{requested_rollback}}. "
-        f"A rollback {{rollback_keeps}}.{note} Continue?"
+        "A rollback {rollback_keeps}. Continue?"
     )
 
 
 def forward(app: App, inventory: AppInventory) -> Recipe:
-    (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
+    (source, target), traffic = platforms.clusters_of(inventory.platforms), Traffic(inventory)
     is_counted = bool(inventory.databases or app.count)
     return {
         "prepared": prepare(app, inventory, stops=True),
@@ -128,7 +124,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.check_disks(inventory),
             Check("starts-need-no-registry"),
             Check("both-sides-are-recorded"),
-            _confirm_downtime(app, inventory, traffic.note),
+            confirm_downtime(app, inventory, start_is_switchover=_start_is_switchover(inventory)),
             # Again, because the operator may answer much later.
             *platforms.check_paused(source, target),
             Check("objects-are-as-prepared"),
@@ -180,12 +176,12 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
         ],
-        "committed": arrival.watched(inventory, _commit(inventory)),
+        "committed": commit(inventory),
     }
 
 
-def _commit(inventory: AppInventory) -> list[Item]:
-    return [
+def commit(inventory: AppInventory) -> list[Item]:
+    items = [
         # Again, because an earlier release can have made the copies, and a database can have got more instances.
         *volumes.protect_copies(inventory),
         *volumes.of_replicas(RetainCopy, inventory),
@@ -195,10 +191,11 @@ def _commit(inventory: AppInventory) -> list[Item]:
         *volumes.check_one_writer(inventory, "target"),
         *callers.commit(inventory),
     ]
+    return arrival.watched(inventory, items)
 
 
 def back(app: App, inventory: AppInventory) -> Recipe:
-    (source, target), traffic = platforms.clusters_of(inventory.platforms), traffic_of(inventory)
+    (source, target), traffic = platforms.clusters_of(inventory.platforms), Traffic(inventory)
     stop = [*undo(open_fence("target", inventory)), *undo(_start_target(inventory), required_checks=keeps_claims(inventory))]
     return {
         "prepared": [
@@ -229,10 +226,10 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *ask_name_server(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *arrival.restore_own_images("source", inventory),
-            *_count_again(app, inventory),
+            *count_again(app, inventory),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
-            *undo(_backups(inventory)),
+            *undo(back_up(inventory)),
             *ownership.return_on_k3s(inventory),
             # Sync stays paused on the target, where the app remains prepared for the next move.
             *undo(source.gitops.pause(inventory)),
@@ -248,14 +245,39 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.of_replicas(ReleaseCopy, inventory),
             *arrival.say_where_names_lead(inventory),
         ],
-        "planned": remove(app, inventory, stops=True),
+        "planned": remove(inventory, stops=True),
     }
 
 
 def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
     """Gives Talos the app behind a closed fence. The method `stateless` does so too, but never `stops` its app."""
+    before_objects = [
+        *(prepare_fence("source", inventory, closed=False) if stops else []),  # now, so that the downtime needs only a patch to close it
+        *callers.before_objects(inventory),
+    ]
+    return [
+        *map(MakeNamespace, inventory.target_namespaces),
+        *prepare_closed_fence(inventory, meanwhile=before_objects),
+        *create_objects(inventory, stops=stops),
+        *scale("target", inventory, up=False),
+        *(select_usb_node(app, inventory) if stops else []),
+        *addresses.prepare(inventory),
+        Check("target-admits-the-pods"),
+        *volumes.check_disks(inventory),
+        *replication.links(inventory),
+        *arrival.try_pods(inventory, "first", meanwhile=[*_start_relays_and_copies(inventory), *_compare_routes(inventory)]),
+        *carry_again(inventory.operator_state),
+        *volumes.copy(inventory, "source", "first"),
+        *volumes.protect_copies(inventory),
+    ]
+
+
+def create_objects(inventory: AppInventory, *, stops: bool) -> list[Item]:
+    """Gives Talos the objects of the app and its claims. An installed app that stops needs only the claims that Talos lacks."""
+    if inventory.installed and stops:
+        return [*volumes.prepare_source(inventory), *volumes.create_missing_claims(inventory)]
     _, target = platforms.clusters_of(inventory.platforms)
-    objects = [
+    return [
         *copy_secrets(inventory),
         *volumes.prepare_source(inventory),
         *volumes.create_claims(inventory),
@@ -266,25 +288,6 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *arrival.pin_images(inventory),
         *arrival.compare_images(inventory),
     ]
-    before_objects = [
-        *(prepare_fence("source", inventory, closed=False) if stops else []),  # now, so that the downtime needs only a patch to close it
-        *callers.before_objects(inventory),
-    ]
-    return [
-        *(MakeNamespace(namespace) for namespace in (*inventory.namespaces, *inventory.route_namespaces) if not inventory.installed),
-        *prepare_closed_fence(inventory, meanwhile=before_objects),
-        *([*volumes.prepare_source(inventory), *volumes.create_missing_claims(inventory)] if inventory.installed and stops else objects),
-        *scale("target", inventory, up=False),
-        *(select_usb_node(app, inventory) if stops else []),
-        *addresses.prepare(inventory),
-        Check("target-admits-the-pods"),
-        *volumes.check_disks(inventory),
-        *replication.links(inventory),
-        *arrival.try_pods(inventory, "first", meanwhile=[*_start_relays_and_copies(inventory, stops=stops), *_compare_routes(inventory)]),
-        *carry_again(inventory.operator_state),
-        *volumes.copy(inventory, "source", "first"),
-        *volumes.protect_copies(inventory),
-    ]
 
 
 def _compare_routes(inventory: AppInventory) -> list[Item]:
@@ -292,37 +295,42 @@ def _compare_routes(inventory: AppInventory) -> list[Item]:
     return [*callers.after_relays(inventory), *([Check("target-ingress-answers")] if inventory.is_public else [])]
 
 
-def _start_relays_and_copies(inventory: AppInventory, *, stops: bool) -> list[Item]:
+def _start_relays_and_copies(inventory: AppInventory) -> list[Item]:
     """The Pods of the copies are created last, so that they take no room from the others, but before the first wait for a Pod."""
-    relays = traffic_of(inventory).prepare(stops=stops)
+    relays = Traffic(inventory).prepare()
     wait = next((n for n, item in enumerate(relays) if isinstance(item, Check)), len(relays))
     return [*relays[:wait], *volumes.start_copies(inventory), *relays[wait:]]
 
 
-def remove(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
+def remove(inventory: AppInventory, *, stops: bool) -> list[Item]:
     """Undoes `prepare`. It deletes each namespace that a move has created on Talos, unless somebody else uses it."""
-    _, target = platforms.clusters_of(inventory.platforms)
-    claims = [*volumes.delete_claims(inventory), *volumes.release_source(inventory)]
-    fence = undo(prepare_fence("target", inventory, closed=True))
-    namespaces = [item for namespace in reversed(inventory.target_namespaces) for item in delete_namespace(namespace)]
     return [
         *volumes.stop_copies(inventory, "first"),  # also if Talos has ended
         *undo(volumes.start_copies(inventory)),
         *volumes.end_copies(inventory, "first"),
         *undo(callers.after_relays(inventory)),
-        *traffic_of(inventory).remove(stops=stops),
+        *undo(Traffic(inventory).prepare()),
         *arrival.remove_placeholders(inventory, "first"),
         *replication.remove(inventory),
         *undo(addresses.prepare(inventory)),
-        *undo([MapUsbDevice(*app.usb)] if app.usb else []),  # an earlier release has mapped it in the preparation
+        *delete_objects(inventory, stops=stops),
+        *callers.after_objects(inventory),
+        *undo(prepare_fence("target", inventory, closed=True)),
+        *(item for namespace in reversed(inventory.target_namespaces) for item in delete_namespace(namespace)),
+    ]
+
+
+def delete_objects(inventory: AppInventory, *, stops: bool) -> list[Item]:
+    """Undoes `create_objects`, and removes the fence of K3s."""
+    _, target = platforms.clusters_of(inventory.platforms)
+    claims = [*volumes.delete_claims(inventory), *volumes.release_source(inventory)]
+    return [
         *undo(fence_host_paths(inventory)),
         *clear_statuses(inventory),
         # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
         *(claims if inventory.installed and stops else [*undo(target.gitops.create_app(inventory)), *claims, *undo(copy_secrets(inventory))]),
         *undo(prepare_fence("source", inventory, closed=False) if stops else []),
         *undo(target.gitops.pause(inventory) if stops and not inventory.installed else []),
-        *callers.after_objects(inventory),
-        *([*namespaces, *fence] if inventory.has_namespace_fence else [*fence, *namespaces]),  # a quota keeps a namespace closed while it is deleted
     ]
 
 

@@ -24,7 +24,7 @@ def find_outdated(subjects: Subjects) -> list[Outdated]:
     for move in (move for move in unfinished(subjects) if move.subject.kind == "app" and not move.is_commit):
         raise move.refusal_for(REFRESH_TASK)
     begun = [app for app in subjects.journal.subjects() if app.kind == "app" and app.state not in ("planned", "reclaimed", "forgotten")]
-    apps = [(app, inventory) for app in begun if isinstance(inventory := subjects.inventory(app), AppInventory) and inventory.has_relays]
+    apps = [(app, inventory) for app in begun if isinstance(inventory := subjects.inventory(app), AppInventory)]
     for app, _ in apps:
         refuse_incomplete_rollback(subjects, app)
     is_rolling = any(inventory.moves_alone for _, inventory in apps)

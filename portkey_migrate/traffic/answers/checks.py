@@ -25,7 +25,6 @@ from portkey_migrate.traffic.answers.exposure import refusal_of_exposure, routes
 from portkey_migrate.traffic.answers.named_networks import explain_refusal
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, describe
 from portkey_migrate.traffic.dns import look_up
-from portkey_migrate.traffic.earlier_releases import probe_checks
 
 #: On the way forward, every difference is waited for.
 ANY_DIFFERENCE = (Severity.CHANGED, Severity.CERTIFICATE, Severity.DOWN, Severity.EXPOSED)
@@ -45,8 +44,6 @@ _RELAY_IS_LISTED, _SHORT_TIMEOUT = 4.5, 0.25
 @check(scenario="host-not-answering", reads=("source",), sources="facts/kubernetes#requests-through-the-api-server", settled_by=("time",))
 def hosts_answer_before_the_move(context: Context) -> CheckResult:
     """Records how each host, path and port answers on K3s. None fails, and behind a login or a redirect the app's Service answers too."""
-    if probe_checks.is_used(context):
-        return probe_checks.hosts_answer_before_the_move(context)
     if earlier := before_the_drain(context):
         answers_record.keep(context, {key: Answer.restored(answer) for key, answer in earlier["answers"].items()})
         return ok("the answers recorded before the drain are used", cluster="source", **{RECORDED_ANSWERS: earlier["answers"]})
@@ -99,8 +96,6 @@ def _doubts(hidden: Sequence[Recorded]) -> Iterator[str]:
 @check(scenario="target-ingress-down", timeout=30.0, sources="facts/kubernetes#requests-through-the-api-server")
 def target_ingress_answers(context: Context) -> CheckResult:
     """The routes and ports on Talos answer as those on K3s did. Until the switchover they forward to the app on K3s, through its relay."""
-    if probe_checks.is_used(context):
-        return probe_checks.target_ingress_answers(context)
     if before_the_drain(context):
         return skip(WAITS)
     comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
@@ -122,8 +117,6 @@ def target_ingress_answers(context: Context) -> CheckResult:
 )
 def app_answers_on_target(context: Context) -> CheckResult:
     """The app on Talos answers as it did on K3s, before K3s forwards its users to it."""
-    if probe_checks.is_used(context):
-        return probe_checks.app_answers_on_target(context)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
     if comparison.inventory.relays and (waited := comparison.waited("app-answers-on-target")) < _RELAY_IS_LISTED:
         comparison.timeout = max(_SHORT_TIMEOUT, waited / 2)
@@ -136,8 +129,6 @@ def app_answers_on_target(context: Context) -> CheckResult:
 @check(confirms="serves:target", scenario="route-not-taken", when="moving", sources="facts/kubernetes#endpoints")
 def app_answers_publicly(context: Context) -> CheckResult:
     """After the switchover, the app answers as recorded at the IP addresses of both clusters."""
-    if probe_checks.is_used(context):
-        return probe_checks.app_answers_publicly(context)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
     if not any(place.path for place in comparison.places) and not (ready := pods_are_ready(context, "target")).passes:
         return ready
@@ -163,8 +154,6 @@ def app_answers_on_new_address(context: Context) -> CheckResult:
 def differences_since_the_move(context: Context, *, also_on_k3s: bool = True) -> CheckResult:
     """For `migrate guard`. The value `severity` is the worst one. K3s is asked only for names that can still lead to it."""
     also_on_k3s = also_on_k3s and "source" in context.sides
-    if also_on_k3s and probe_checks.is_used(context):
-        return probe_checks.app_answers_publicly(context)
     comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
     on_k3s: list[Place] = []
     if comparison.inventory.moves_alone and also_on_k3s:
@@ -227,8 +216,6 @@ def _has_ready_endpoint(context: Context, service: Ref) -> bool:
 @check(confirms="serves:source", scenario="route-not-given-back", when="moving", reads=("source",), sources="facts/kubernetes#endpoints")
 def source_answers_publicly(context: Context) -> CheckResult:
     """After a rollback, the app answers at the K3s IP addresses, and at the Talos IP address for each DNS name that points there."""
-    if probe_checks.is_used(context):
-        return probe_checks.source_answers_publicly(context)
     if before_the_drain(context):
         return warn(WAITS)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)

@@ -5,18 +5,20 @@ address to the Service of the same name. The Service itself is not changed (fact
 """
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps, is_node_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, lineage_of
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import AppInventory, CalledService, Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
+from portkey_migrate.traffic.earlier_releases.inventory import CalledService, InventoryWithCalls
 from portkey_migrate.traffic.earlier_releases.names import calls_name
 
 _SERVICE_NAME = f"metadata.labels.{escape_key('kubernetes.io/service-name')}"
@@ -122,7 +124,7 @@ class LeadCalls(_CallStep):
         return any(map(self._belongs_to, begun_apps(context, "routed")))
 
     def _belongs_to(self, inventory: AppInventory) -> bool:
-        if inventory.owns_whole_namespaces:
+        if not inventory.owned:  # its move took all in its namespaces for its own
             return not inventory.installed and self.namespace in inventory.namespaces
         return f"Service/{self.namespace}/{self.service}" in inventory.owned
 
@@ -225,7 +227,7 @@ def _node_addresses(context: Context, side: str, *, only_ready: bool = False) ->
     return [address for node in context.list(side, "Node") if is_node_ready(node) or not only_ready for address in addresses_of(node)]
 
 
-def prepare_called_services(inventory: AppInventory) -> list[Step]:
+def prepare_called_services(inventory: InventoryWithCalls) -> list[Step]:
     """Lets the app on the target reach apps that stayed on the source, and gives its own Services an address for their callers."""
     out: list[Step] = [step for service in inventory.called for step in _open("target", service.namespace, service.name)]
     for one in inventory.calls:
@@ -238,10 +240,12 @@ def _open(side: Side, namespace: str, service: str) -> list[Step]:
     return [OpenToCalls(side, namespace, service, node_ports=False), OpenNodePorts(side, namespace, service)]
 
 
-def called_by_earlier_moves(inventory: AppInventory, context: Context) -> tuple[CalledService, ...]:
-    """The Services of an app whose callers on Talos an earlier release has led to K3s, without a relay."""
+def with_led_callers(inventory: AppInventory, context: Context) -> AppInventory:
+    """The inventory of a new move, with the Services whose callers on Talos a move without relays has led to K3s."""
 
     def read() -> dict[str, CalledService]:
-        return {f"Service/{called.namespace}/{called.name}": called for other in begun_apps(context, "prepared") for called in other.calls}
+        callers = (other for other in begun_apps(context, "prepared") if isinstance(other, InventoryWithCalls))
+        return {f"Service/{called.namespace}/{called.name}": called for other in callers for called in other.calls}
 
-    return tuple(called for name, called in context.remembered("calls of earlier moves", read).items() if name in inventory.owned)
+    called = tuple(service for name, service in context.remembered("calls of earlier moves", read).items() if name in inventory.owned)
+    return replace(InventoryWithCalls.of(inventory), called=called) if called else inventory

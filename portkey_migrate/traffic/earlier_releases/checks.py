@@ -8,6 +8,7 @@ from portkey_migrate.core.model import Host, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.traffic.earlier_releases.inventory import InventoryWithCalls
 from portkey_migrate.traffic.earlier_releases.names import calls_name
 from portkey_migrate.traffic.earlier_releases.probe_checks import of_all_hosts
 
@@ -19,7 +20,7 @@ from portkey_migrate.traffic.earlier_releases.probe_checks import of_all_hosts
 )
 def only_nodes_reach_called_services(context: Context) -> CheckResult:
     """No Service that was opened for calls between the clusters has a node port, which admits everybody."""
-    inventory = inventory_of(context)
+    inventory = InventoryWithCalls.of(inventory_of(context))
     opened = [("target", service) for service in inventory.called] + [("source", service) for service in inventory.calls]
     places = [
         f"{service.namespace}/{service.name} at port {port['nodePort']} of each {'Talos' if side == 'target' else 'K3s'} node"

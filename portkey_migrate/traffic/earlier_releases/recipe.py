@@ -1,14 +1,15 @@
-"""The items for each place of a recipe that `traffic/recipe.py` fills for an app with relays."""
+"""The items with which the users and callers of an app without relays follow it to the other cluster, and back."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.core.items import Check, Item, Undo, undo
+from portkey_migrate.core.items import Check, Confirm, Item, Undo, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.steps import Step
 from portkey_migrate.traffic.earlier_releases.calls import EndLeadingCalls, LeadCalls, LeadCallsBack, StopLeadingCalls, prepare_called_services
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import ClosedService, CloseRoute, ProbeIngress, ProxyEndpoints, ProxyService, Route
+from portkey_migrate.traffic.earlier_releases.inventory import InventoryWithCalls
 from portkey_migrate.traffic.earlier_releases.traefik import (
     ProbeMiddleware,
     ProxyTransport,
@@ -25,13 +26,15 @@ _TRAEFIK, _NONE, _HTTPS = "traefik", "none", 443
 class Rerouting:
     """The traffic of an app without relays."""
 
-    inventory: AppInventory
+    inventory: InventoryWithCalls
 
-    @property
-    def note(self) -> str:
-        """An app that trusts the local network would trust everybody."""
-        note = " Until its names lead to Talos, the app and its allow lists there see K3s as the address of every client."
-        return note if self.inventory.hosts else ""
+    def with_warning(self, confirmation: Confirm) -> Confirm:
+        """The question before the switchover. An app that trusts the local network would trust everybody."""
+        warned = "Until its names lead to Talos, the app and its allow lists there see K3s as the address of every client. Continue?"
+        return replace(confirmation, question=confirmation.question.replace("Continue?", warned)) if self.inventory.hosts else confirmation
+
+    def warn_of_node_ports(self) -> list[Item]:
+        return [Check("only-nodes-reach-called-services")] if self.inventory.called or self.inventory.calls else []
 
     def prepare(self, *, stops: bool) -> list[Item]:
         namespaces = self.inventory.host_namespaces if self._controller("source") != _NONE else ()
@@ -51,14 +54,13 @@ class Rerouting:
         ends = dict.fromkeys(EndLeadingCalls("target", service.namespace, service.name) for service in services)
         return [*undo(routes), *ends, *undo(step for step in calls if not isinstance(step, MakeNamespace))]
 
-    def stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
-        if side == "source":
-            return [*stop]
+    def close(self) -> list[Item]:
+        """In a rollback, before the app stops on Talos."""
         closed = [close for _, close in self._routes()]
-        return [*closed, *([Check("route-is-closed")] if closed else []), *undo(self._for_callers(LeadCalls, "source")), *stop]
+        return [*closed, *([Check("route-is-closed")] if closed else []), *undo(self._for_callers(LeadCalls, "source"))]
 
-    def before_start(self, side: Side) -> list[Item]:
-        return [*self._for_callers(StopLeadingCalls, "target")] if side == "target" else []
+    def stop_leading_calls(self) -> list[Step]:
+        return self._for_callers(StopLeadingCalls, "target")
 
     def switch_over(self) -> list[Item]:
         return [*(switch for switch, _ in self._routes()), *self._for_callers(LeadCalls, "source")]
@@ -67,26 +69,18 @@ class Rerouting:
         answers = [Check("source-answers")] if self.inventory.hosts else []
         return [*self._lead_callers_back(), *answers, *(Undo(switch, over=close) for switch, close in self._routes())]
 
-    def _only_for_relays(self, side: Side | None = None) -> list[Item]:
-        return []
-
-    after_start = after_downtime = make_room = beside_target = beside_source = _only_for_relays
-
     def hand_over(self) -> list[Item]:
-        return [*(switch for switch, _ in self._routes()), *self._for_callers(StopLeadingCalls, "target"), *self._for_callers(LeadCalls, "source")]
+        return [*(switch for switch, _ in self._routes()), *self.stop_leading_calls(), *self._for_callers(LeadCalls, "source")]
 
     def hand_back(self) -> list[Item]:
         return [*(Undo(switch) for switch, _ in self._routes()), *undo(self._for_callers(LeadCalls, "source")), *self._lead_callers_back()]
-
-    def around_stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
-        return [*stop]
 
     def _for_callers(self, step: type[LeadCalls | StopLeadingCalls], side: Side) -> list[Step]:
         """One step for each Service of the app that others call. `side`: where these callers are."""
         return [step(side, service.namespace, service.name) for service in self.inventory.called]
 
     def _lead_callers_back(self) -> list[Item]:
-        return [*undo(self._for_callers(StopLeadingCalls, "target")), *self._for_callers(LeadCallsBack, "target")]
+        return [*undo(self.stop_leading_calls()), *self._for_callers(LeadCallsBack, "target")]
 
     def probes(self, side: Side) -> list[Step]:
         """The objects of a path on which the route is tested before users need it."""

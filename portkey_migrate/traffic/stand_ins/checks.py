@@ -31,10 +31,6 @@ _NOT_CALLED = "give the apps that no other app calls `called: false` in phases/a
 _WITHOUT_RELAYS = "the move has no relays"
 
 
-def _has_stand_ins(context: Context) -> bool:
-    return inventory_of(context).has_relays and inventory_of(context).moves_alone
-
-
 def _of_others(context: Context) -> Sequence[AppStandIn]:
     return [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" != context.subject]
 
@@ -53,7 +49,7 @@ def _called_apps(context: Context) -> set[str]:
 @check(blocks=False, scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
 def callers_still_reach_the_app(context: Context) -> CheckResult:
     """Each app on K3s that this app names can get a stand-in on Talos, and no policy of a network plugin keeps out the entrance."""
-    if not _has_stand_ins(context):
+    if not inventory_of(context).moves_alone:
         return skip(_WITHOUT_RELAYS, cluster="both")
     findings = [*_lost_calls(context), *_lack_of_own_stand_in(context), *_policies_against_the_entrance(context)]
     planned = listed([stand_in.app for stand_in in _of_others(context) if not stand_in.problem])
@@ -123,7 +119,7 @@ def _is_used_from_outside(relay: Relay, context: Context) -> bool:
 @check(scenario="no-room-for-relays", sources="facts/kubernetes#room-on-other-nodes")
 def relays_fit(context: Context) -> CheckResult:
     """The nodes of both clusters allow enough Pods for the relays, and those of Talos also for the app."""
-    if not _has_stand_ins(context):
+    if not inventory_of(context).moves_alone:
         return skip(_WITHOUT_RELAYS, cluster="both")
     inventory = inventory_of(context)
     missing = sum(len(stand_in.relays) for stand_in in _of_others(context) if not stand_in.is_complete and not stand_in.problem)
@@ -149,7 +145,7 @@ def _free_pods(context: Context, side: str) -> int | None:
 @check(real_case="test_calls.py::test_calls_follow_each_move_and_rollback", sources="facts/kubernetes#endpoints")
 def stand_in_is_current(context: Context) -> CheckResult:
     """The relays that Talos has had for the app since another app moved still match its workloads, labels, ports and policies."""
-    own = [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" == context.subject] if _has_stand_ins(context) else []
+    own = [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" == context.subject] if inventory_of(context).moves_alone else []
     if changes := [change for app in own if any(find(ref, context) for ref in app.objects) for change in changes_of(app, context)]:
         fix = Fix(to_copy="migrate refresh")
         return block(f"the app has changed on K3s: {listed(changes)}", fix, value=len(changes), threshold=0, cluster="both")
@@ -159,7 +155,7 @@ def stand_in_is_current(context: Context) -> CheckResult:
 @check(scenario="stand-in-stopped", when="between", timeout=120.0, sources="facts/kubernetes#endpoints")
 def stand_ins_are_ready(context: Context) -> CheckResult:
     """The relays of the planned apps have a ready Pod on Talos, before the app can call them from there."""
-    if not _has_stand_ins(context):
+    if not inventory_of(context).moves_alone:
         return skip(_WITHOUT_RELAYS, cluster="target")
     others = [stand_in for stand_in in _of_others(context) if not stand_in.problem]
     changed = [stand_in.app for stand_in in others if not stand_in.is_complete or any(changes_of(stand_in, context))]

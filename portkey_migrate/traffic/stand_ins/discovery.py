@@ -15,7 +15,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import App, AppInventory, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.relays import AppStandIn
+from portkey_migrate.core.model.relays import BY_RELAYS, AppStandIn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
@@ -68,7 +68,7 @@ def _stand_in_of(app: App, assignment: Assignment, context: Context) -> AppStand
     assigned, subject = assignment.apps[app.name], f"app/{app.name}"
     if context.migration.reached(subject, "prepared"):
         inventory = context.migration.recorded(subject)
-        is_unreachable = isinstance(inventory, AppInventory) and not inventory.has_relays and not context.migration.reached(subject, "routed")
+        is_unreachable = isinstance(inventory, AppInventory) and inventory.traffic != BY_RELAYS and not context.migration.reached(subject, "routed")
         return AppStandIn(app.name, problem="an earlier release prepared it without relays") if is_unreachable else None
     keys = [*assigned.of_kind(*COPIED_KINDS), *(key for key in assigned.created if key.kind == "Service")]
     if not any(key.kind == "Service" for key in keys):

@@ -251,7 +251,7 @@ def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
     namespaces = inventory.namespaces if inventory is not None else ("",)
     for replication_source in (one for namespace in namespaces for one in replication_sources(context, "source", namespace)):
         meta, secret = replication_source["metadata"], str(value_at(replication_source, SECRET_FIELD) or "")
-        if inventory is not None and not inventory.owns_whole_namespaces and name_of(replication_source) not in inventory.backups:
+        if inventory is not None and name_of(replication_source) not in inventory.backups:
             continue  # it belongs to another app of the namespace
         source = _repository(context, "source", meta["namespace"], secret)
         on_target = context.get(Ref("target", "ReplicationSource", meta["namespace"], meta["name"])).object or {}

@@ -14,7 +14,7 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Host, Ref, Selector, matches
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import BY_POLICY, NO_FENCE, Adoption
-from portkey_migrate.core.model.relays import BY_RELAYS, Relay
+from portkey_migrate.core.model.relays import Relay
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import Assignment, assign
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, read_cluster, unmarked

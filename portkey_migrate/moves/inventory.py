@@ -25,7 +25,6 @@ from portkey_migrate.core.model import App, AppInventory, Database, Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.operator_state import OperatorState
-from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.data.discovery import read_data
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.reading import read_assignment, refuse, require_all_kinds

@@ -38,8 +38,8 @@ from portkey_migrate.core.model import (
     Volume,
     tasks,
 )
-from portkey_migrate.core.model.inventory import BY_POLICY, UDP, OpenPort
-from portkey_migrate.core.model.relays import BY_RELAYS, Relay, RelayPort
+from portkey_migrate.core.model.inventory import UDP, OpenPort
+from portkey_migrate.core.model.relays import Relay, RelayPort
 from portkey_migrate.core.model.relocation import RELOCATE, Relocation
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.core.model.tasks import FINISH, FREE_K3S_DISKS, ROLLING, CopiedObjects

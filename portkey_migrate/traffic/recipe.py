@@ -6,7 +6,6 @@ leads to a relay only while the other one leads to the app alone, so no connecti
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import ClassVar
 
 from portkey_migrate.apps.workloads.scaling import Scale, Suspend
 from portkey_migrate.core.items import Check, Item, Undo, undo

@@ -145,7 +145,7 @@ def _of_carried(context: Context, key: ObjectKey, spec: Spec, volumes: list[Zone
     inventory = inventory_of(context)
     names = dict.fromkeys(ObjectKey.parse(workload).name for workload in inventory.zone_mounts)  # equal warnings are printed as one
     what = f"on Talos, a ConfigMap replaces the time zone of the node in {listed([*names])}"
-    otherwise = "Talos refuses them" if inventory.fence("target") == BY_POLICY else "the Pods cannot start"
+    otherwise = "Talos refuses them" if inventory.fences["target"] == BY_POLICY else "the Pods cannot start"
     what = f"{what}. Your own manifests need it and its mounts before you apply them there, or {otherwise}"
     yield warn(f"{what}. The lines are in the output of `migrate preflight`", mount_a_config_map(context, key, spec, inventory.timezone))
     for folder in (volume for volume in volumes if not volume.key):

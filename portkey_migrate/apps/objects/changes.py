@@ -117,7 +117,7 @@ def scaled(inventory: AppInventory, objects: Mapping[ObjectKey, Mapping[str, Any
 def objects_are_as_prepared(context: Context) -> CheckResult:
     """No object of the app was added, changed or deleted on K3s since it was prepared, unless Talos has the same change."""
     inventory = inventory_of(context)
-    if not inventory.tracks_changes:
+    if not inventory.versions:
         return skip("the app is installed separately on Talos" if inventory.installed else "the preparation has not recorded the object versions")
     changes = changes_since_prepared(context)
     values = {"value": len(changes), "threshold": 0, "cluster": "both"}

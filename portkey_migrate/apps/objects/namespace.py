@@ -81,10 +81,8 @@ class MakeNamespace(Step):
 
 def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
     """The labels by which a policy, a Gateway or a webhook of K3s selects the namespace."""
-    if context.inventory is not None and not context.inventory.has_relays:
-        return {}  # the export of an earlier release has no policies
     labels = {key: value for key, value in (value_at(namespace, "metadata.labels") or {}).items() if not key.startswith(_NOT_SELECTED)}
-    keys = {key for policy in context.list("source", "NetworkPolicy") for key in namespace_keys(policy)} if labels else set()
+    keys = {key for policy in readable(context, "source", "NetworkPolicy") or () for key in namespace_keys(policy)} if labels else set()
     gateways = readable(context, "source", GATEWAY) if labels else ()
     listeners = (listener for gateway in gateways or () for listener in value_at(gateway, "spec.listeners") or ())
     for selector in (value_at(listener, "allowedRoutes.namespaces.selector") or {} for listener in listeners):

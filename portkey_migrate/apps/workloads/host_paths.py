@@ -46,7 +46,7 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
             results += _problems(context, ObjectKey(member.kind, member.namespace, member.name), spec)
     values: dict[str, Any] = {"cluster": "source"}
     if changes := " and ".join(map(change_of_definition, inventory.folders)):
-        otherwise = "Talos refuses it" if inventory.fence("target") == BY_POLICY else "the app will not find its files"
+        otherwise = "Talos refuses it" if inventory.fences["target"] == BY_POLICY else "the app will not find its files"
         values[FOR_THE_QUESTION] = f"A manifest that you apply on Talos has to mount {changes}, or {otherwise}."
         values[FOR_THE_EVENING] = True
     return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values=values)

@@ -180,7 +180,7 @@ def with_operators(
         secrets=tuple(sorted({*inventory.secrets, *secrets} - {*inventory.tls_secrets})),
         databases=(
             *inventory.databases,
-            *(Database(workload.namespace, labels[workload.key], CONTAINER, "postgres", has_trial=True) for workload in asked),
+            *(Database(workload.namespace, labels[workload.key], CONTAINER, "postgres") for workload in asked),
         ),
         replicated=tuple(_replicated(workload, assignment) for workload in clusters),
     )
@@ -223,7 +223,7 @@ def _replicated(workload: Workload, assignment: Assignment) -> ReplicatedCluster
     claims = sorted(replicated_claims([workload.key], assignment))
     volumes = (value_at(assignment.objects[claim], "spec.volumeName") for claim in claims)
     names = tuple(claim.name for claim in claims)
-    return ReplicatedCluster(workload.namespace, workload.name, link, names, tuple(filter(None, volumes)), tries_room=True)
+    return ReplicatedCluster(workload.namespace, workload.name, link, names, tuple(filter(None, volumes)))
 
 
 def selected_groups(

@@ -136,7 +136,7 @@ def source_is_serving(context: Context) -> CheckResult:
 def k3s_does_not_deploy_the_app(context: Context) -> CheckResult:
     """K3s cannot start the app again from its `manifests` directory, which it applies at each start."""
     inventory = inventory_of(context)
-    if context.rollback_seconds and inventory.fence("source") == BY_POLICY:  # a method without downtime has no fence on K3s
+    if context.rollback_seconds and inventory.fences["source"] == BY_POLICY:  # a method without downtime has no fence on K3s
         return ok("the move has a fence against the app's Pods on K3s", cluster="source")
     for member in inventory.members:
         annotations = value_at(context.get(member.ref("source")).object, "metadata.annotations") or {}

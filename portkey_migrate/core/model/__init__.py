@@ -18,7 +18,6 @@ from portkey_migrate.core.model.changes import (
 )
 from portkey_migrate.core.model.inventory import (
     AppInventory,
-    CalledService,
     Database,
     Host,
     Inventory,
@@ -50,7 +49,7 @@ from portkey_migrate.core.model.tasks import EXPORTED, STOPPED_NODE
 API_VERSION = "portkey.dev/v1"
 
 __all__ = [
-    "API_VERSION", "CLUSTERS", "EXPORTED", "NEW_NODE", "STOPPED_NODE", "AllAtOnce", "App", "AppInventory", "CalledService", "Change",
+    "API_VERSION", "CLUSTERS", "EXPORTED", "NEW_NODE", "STOPPED_NODE", "AllAtOnce", "App", "AppInventory", "Change",
     "Cluster", "CountedLines", "Database", "Direction", "Entry", "Fields", "Host", "Inventory", "MachineSettings", "Member", "Need", "Node",
     "NodeInventory", "Observation", "OpenPort", "Phase", "PhaseItem", "Plan", "Ref", "Selector", "Side", "Task", "Volume", "Window",
     "contains", "escape_key", "flatten", "matches", "products", "split_path", "unflatten", "value_at",

@@ -167,7 +167,6 @@ class Database:
     engine: str  # one of `volumes/database_scripts`
 
 
-
 @dataclass(frozen=True)
 class ReplicatedCluster:
     """A cluster of CloudNativePG."""

@@ -95,7 +95,7 @@ class Follow(OfCluster):
     needs_target = True
     required_checks = ("only-the-sender-takes-writes",)
     host: str = ""  # the Service that leads to the other side
-    tries_room: bool = False  # as in `ReplicatedCluster`
+    tries_room: bool = False
 
     @property
     def copies_back(self) -> bool:
@@ -215,7 +215,7 @@ def remove(inventory: AppInventory) -> list[Item]:
 
 def follow(inventory: AppInventory, side: Side) -> list[Item]:
     """While the app runs on the other side."""
-    return [Follow(side, cluster.namespace, cluster.name, relay_name(cluster.link.name), cluster.tries_room) for cluster in inventory.replicated]
+    return [Follow(side, cluster.namespace, cluster.name, relay_name(cluster.link.name), tries_room=True) for cluster in inventory.replicated]
 
 
 def check_replicas(inventory: AppInventory) -> list[Item]:

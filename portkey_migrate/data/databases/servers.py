@@ -265,4 +265,4 @@ def _databases(app: App, workload: Workload) -> Iterator[Database]:
         is_meant = name == main or stated == "none" or f"{workload.name}/{name}" in app.databases
         engine = (stated if is_meant else "") or guess
         if engine not in ("", "none"):
-            yield Database(workload.namespace, workload.name, name, engine, has_trial=True)
+            yield Database(workload.namespace, workload.name, name, engine)

@@ -37,7 +37,7 @@ def _with_claims(context: Context) -> list[Volume]:
 
 def _on_ceph(context: Context) -> list[Volume]:
     inventory = inventory_of(context)
-    return [volume for volume in inventory.volumes if inventory.way_of(volume) == REBIND]
+    return [volume for volume in inventory.volumes if volume.way == REBIND]
 
 
 def _pv(context: Context, side: str, volume: Volume) -> Mapping[str, Any] | None:
@@ -262,7 +262,7 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     reused = inventory.reused if context.has_target else ()  # without Talos, they cannot get a writer on each cluster
     # Also workloads without a Pod, such as a CronJob between its runs.
-    beside = neighbours(context, inventory) if reused and inventory.own_claims and not inventory.has_namespace_fence else ()
+    beside = neighbours(context, inventory) if reused and inventory.own_claims else ()
     if shared := [f"{other} also mounts PVC {', '.join(sorted(claims))}" for other in beside if (claims := other.claims & {*inventory.own_claims})]:
         fix = "a volume must not have writers on both clusters, so make these workloads and the app one app in phases/apps.yaml"
         return block("; ".join(shared), fix, value=len(shared), threshold=0, cluster="source")

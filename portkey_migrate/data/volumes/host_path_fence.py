@@ -75,7 +75,7 @@ class BindHostPathPolicy(MakeHostPathPolicy):
 
 def fence_host_paths(inventory: AppInventory) -> list[Step]:
     """It has to follow `MountClaims`, because Argo CD creates the workloads with their `hostPath`."""
-    if inventory.fence("target") != BY_POLICY:
+    if inventory.fences["target"] != BY_POLICY:
         return []
     with_templates = {member.namespace for member in inventory.members if workload_kind(member.kind).template}
     with_zones = {ObjectKey.parse(workload).namespace for workload in inventory.zone_mounts}

@@ -3,19 +3,15 @@
 They lack the items for all that these builds did not record: open ports, operators, replicated databases and data disks.
 """
 
-from dataclasses import replace
-
 from portkey_migrate.apps.fence import Fence, close_fence, open_fence, prepare_closed_fence, prepare_fence, release_fence
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.namespace import MakeNamespace, delete_namespace
-from portkey_migrate.apps.secrets.steps import copy_secrets
 from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import Scale, Suspend, scale
 from portkey_migrate.apps.workloads.usb_node import select_usb_node
-from portkey_migrate.core.items import Check, Confirm, Item, Recipe, undo
+from portkey_migrate.core.items import Check, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.data import recipe as volumes
-from portkey_migrate.data.volumes.host_path_fence import fence_host_paths
 from portkey_migrate.machines.proxmox.usb import carry_to_k3s, carry_to_talos
 from portkey_migrate.moves.evening.pulls import ask_registries, try_pulls
 from portkey_migrate.moves.recipes import arrival, ownership, stateless, stop_and_start

@@ -6,7 +6,7 @@ with the machines, so it finds K3s as it was stopped.
 
 from dataclasses import replace
 
-from portkey_migrate.apps.fence import Fence, close_fence, objects_of_fence, open_fence, prepare_fence
+from portkey_migrate.apps.fence import close_fence, objects_of_fence, open_fence, prepare_fence
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.operator_state import compare_state
@@ -17,12 +17,10 @@ from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.apps.workloads.usb_node import select_usb_node
-from portkey_migrate.core.cluster.names import FENCE
 from portkey_migrate.core.items import Check, Confirm, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory, Task
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method, nothing_to_undo
-from portkey_migrate.core.steps import Step
 from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.exports.steps import ExportObjects
 from portkey_migrate.data.volumes.host_path_fence import fence_host_paths

@@ -25,7 +25,7 @@ from portkey_migrate.data.cloudnative_pg import replication
 from portkey_migrate.data.databases.dumps import DumpDatabase, TryDump
 from portkey_migrate.data.volumes.host_path_fence import fence_host_paths
 from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
-from portkey_migrate.machines.proxmox.usb import MapUsbDevice, carry_to_k3s, carry_to_talos
+from portkey_migrate.machines.proxmox.usb import carry_to_k3s, carry_to_talos
 from portkey_migrate.moves.evening.pulls import ask_registries, try_pulls
 from portkey_migrate.moves.recipes import arrival, ownership
 from portkey_migrate.traffic import callers

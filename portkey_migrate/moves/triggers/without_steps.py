@@ -128,7 +128,7 @@ class Adopt(_ByHand):
     def operator_agrees(self) -> None:
         facts = f"{self.subject.name} runs on Talos and is stopped on K3s. `migrate` has not compared its data, and will not copy it back."
         inventory, warnings = self._context.inventory, []
-        if "source" in self._context.sides and inventory is not None and inventory.fence("source") == NO_FENCE:
+        if "source" in self._context.sides and inventory is not None and inventory.fences["source"] == NO_FENCE:
             warnings.append("No fence is possible on K3s, so make sure that neither GitOps nor a person starts it there again.")
         if self.subjects.started_rows(self.subject, self.life.first):
             warnings.append("Finish its move yourself: on Talos, resume its GitOps, remove pinned digests from its images, and set up backups.")

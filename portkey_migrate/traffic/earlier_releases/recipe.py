@@ -1,11 +1,10 @@
 """The items with which the users and callers of an app without relays follow it to the other cluster, and back."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.items import Check, Confirm, Item, Undo, undo
-from portkey_migrate.core.model import AppInventory, Side
+from portkey_migrate.core.model import Side
 from portkey_migrate.core.steps import Step
 from portkey_migrate.traffic.earlier_releases.calls import EndLeadingCalls, LeadCalls, LeadCallsBack, StopLeadingCalls, prepare_called_services
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import ClosedService, CloseRoute, ProbeIngress, ProxyEndpoints, ProxyService, Route

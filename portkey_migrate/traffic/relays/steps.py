@@ -114,7 +114,7 @@ class MakeRelay(OfRelay, MakeOnce):
             ACTIVE if self.side == "target" else STANDBY,
             context.plan.relay_image,
             context.key,
-            priority_class=RELAY_PRIORITY if context.inventory is not None and context.inventory.fence(self.side) == BY_QUOTA else "",
+            priority_class=RELAY_PRIORITY if context.inventory is not None and context.inventory.fences[self.side] == BY_QUOTA else "",
             resources=resources_beside(quotas, limit_ranges),
             nodes=self.relay.source_nodes if self.side == "source" else (),
         )

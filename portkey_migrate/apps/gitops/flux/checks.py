@@ -82,7 +82,7 @@ def flux_stays_paused(context: Context) -> CheckResult:
 @check(product=FLUX, real_case="test_git.py::test_one_kustomization_for_the_whole_repository", timeout=120.0, sources="facts/flux#results")
 def flux_can_take_over(context: Context) -> CheckResult:
     """Flux on Talos has the app's sources, variables, keys and ServiceAccounts, and Talos admits the other objects of its Kustomization."""
-    if not inventory_of(context).adapts_kustomizations:
+    if not inventory_of(context).gitops_needs:
         return skip("Flux will not take the app over", cluster="target")
     if not (needs := _needs_are_met(context)).passes:
         return needs
@@ -100,8 +100,7 @@ def flux_can_take_over(context: Context) -> CheckResult:
 
 
 def _needs_are_met(context: Context) -> CheckResult:
-    inventory = inventory_of(context)
-    keys = [pair for pair in deployers_on_talos(inventory).items() if inventory.adapts_kustomizations or str(pair[0]) in inventory.objects]
+    keys = deployers_on_talos(inventory_of(context)).items()
     deployers = filter(
         None, (context.get(on_talos.ref("target")).object or context.get(original.ref("source")).object for original, on_talos in keys)
     )
@@ -112,7 +111,7 @@ def _needs_are_met(context: Context) -> CheckResult:
 def _is_usable(context: Context, key: ObjectKey, *, is_variables: bool) -> CheckResult:
     """Flux puts an empty text in the place of a variable that it lacks. What K3s lacks too is optional."""
     found, named = context.get(key.ref("target")).object, f"{key.kind} {key.namespace}/{key.name}"
-    if inventory_of(context).adapts_kustomizations and not context.changes and follows_k3s(found):
+    if not context.changes and follows_k3s(found):
         return ok()  # the move has not begun, and will copy it
     original = context.get(key.ref("source")).object if found is None or is_variables else None
     if found is None:

@@ -73,7 +73,7 @@ class Flux(GitOps):
 
     def create_app(self, inventory: AppInventory) -> list[Item]:
         """If everything moves at once, the app is down now, and its commit is early enough for the check."""
-        checks = [Check("flux-can-take-over")] if inventory.adapts_kustomizations and inventory.moves_alone else []
+        checks = [Check("flux-can-take-over")] if inventory.gitops_needs and inventory.moves_alone else []
         return [*_bring_along(inventory), *super().create_app(inventory), *checks]
 
     def pause(self, inventory: AppInventory) -> list[Item]:

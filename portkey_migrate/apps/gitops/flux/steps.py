@@ -136,8 +136,7 @@ class ResumeFlux(_FluxStep):
             return {}
         if self.object_kind == RELEASE:
             return {"spec.dependsOn": None} if value_at(copy, "spec.dependsOn") else {}
-        if inventory_of(context).adapts_kustomizations:
-            require_all_kinds(context)
+        require_all_kinds(context)
         original = read_kustomizations(context).by_key.get(self._original(context)) if deployer_of(copy) is None else None
         return {f"spec.{field}": value for field, value in original.beside(copy).differences().items()} if original is not None else {}
 

@@ -81,7 +81,7 @@ class BindDigestPolicy(MakeDigestPolicy):
 
 
 def fence_digests(inventory: AppInventory, members: Sequence[Member]) -> list[Step]:
-    namespaces = sorted({member.namespace for member in members}) if inventory.fence("target") == BY_POLICY else ()
+    namespaces = sorted({member.namespace for member in members}) if inventory.fences["target"] == BY_POLICY else ()
     return [step("target", namespace, inventory.own_name) for namespace in namespaces for step in (MakeDigestPolicy, BindDigestPolicy)]
 
 

@@ -1,4 +1,4 @@
-"""The items that let an app call the others from Talos, and that keep its relays out of its own way (docs/reference/traffic.md#calls-between-apps)."""
+"""The items that let an app call the others from Talos, and keep its relays out of its own way (docs/reference/traffic.md#calls-between-apps)."""
 
 from portkey_migrate.core.items import Item, undo
 from portkey_migrate.core.model import AppInventory, Side

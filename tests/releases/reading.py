@@ -7,6 +7,7 @@ from portkey_migrate.commands.cli.main import main
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.journal import read, seal
 from portkey_migrate.moves import kinds, registry
+from portkey_migrate.moves.earlier_releases.inventories import DROPPED
 from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.systems.talos.configuration import Setup
@@ -27,9 +28,10 @@ def files_of(state):
 
 
 def is_part_of(stored, decoded):
-    """Whether all stored values were decoded. Fields that were added since have their defaults."""
+    """Whether all stored values were decoded. Fields that were added since have their defaults, and those that say nothing any more are gone."""
     if isinstance(stored, dict):
-        return all(key in decoded and is_part_of(value, decoded[key]) for key, value in stored.items())
+        kept = (key for key, value in stored.items() if key not in DROPPED.values() and (value or key not in ("called", "calls")))
+        return all(key in decoded and is_part_of(stored[key], decoded[key]) for key in kept)
     if isinstance(stored, list):
         return len(stored) == len(decoded) and all(map(is_part_of, stored, decoded, strict=True))
     return stored == decoded

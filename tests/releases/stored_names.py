@@ -23,19 +23,24 @@ def stored_names():
 
 
 def earlier_names():
-    """What today's code reads under another name: checks, methods with their strategy, and the storage of a cluster (`AppInventory.way_of`)."""
+    """What today's code reads under another name: checks, methods with their strategy, and the storage of a cluster as the ways of its volumes."""
     from portkey_migrate.core.model import aliases
     from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+    from portkey_migrate.moves.earlier_releases.inventories import DROPPED
 
     storage = {f"product {name}": [] for name in ("ceph-rbd", "local-path", "longhorn", "nfs")}
     at_once = {f"method {name}-at-once": methods.method_for(name, ALL_AT_ONCE) for name in methods.METHODS}
     strategy = {what: list(kinds.lifecycle(method.kind, method.name, ALL_AT_ONCE).states) for what, method in at_once.items()}
-    return storage | strategy | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
+    todays = stored_names()
+    dropped = {f"inventory {name}": [*todays[f"inventory {name}"], field] for name, field in DROPPED.items()}
+    return storage | strategy | dropped | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
 
 
 def records():
     """The dataclasses that are built from stored JSON."""
-    inventories = {part.__name__: part for inventory in (AppInventory, NodeInventory, CopiedObjects) for part in _parts(inventory)}
+    of_apps = next(iter(AppInventory.__subclasses__()), AppInventory)  # `InventoryWithCalls` has the fields of all releases
+    inventories = {part.__name__: part for inventory in (of_apps, NodeInventory, CopiedObjects) for part in _parts(inventory)}
+    inventories["AppInventory"] = inventories.pop(of_apps.__name__)
     return {
         **{f"step {kind}": step for kind, step in registry.STEPS.items() if _is_of_the_product(step)},
         **{f"inventory {name}": part for name, part in inventories.items()},

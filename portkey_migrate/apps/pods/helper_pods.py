@@ -72,6 +72,10 @@ class HelperPods:
             if pod["metadata"]["name"] != own.name and not is_finished(pod) and claim in claims:
                 raise SendRefused(0, "VolumeInUse", f"Pod {pod['metadata']['name']} on {CLUSTERS[own.system]} uses PVC {claim}")
 
+    def let_helpers_pass(self, pod: Ref, token: str) -> None:
+        """The namespace fence of an earlier release would refuse a helper Pod."""
+        scope_earlier_fence(self.systems, pod, token)
+
     def start(self, ref: Ref, content: Fields, token: str) -> None:
         """Creates a Pod. Its annotation `made-by` lets it pass the policy of a fence, and its deadline the quota.
 
@@ -84,7 +88,7 @@ class HelperPods:
         unpulled = [{"imagePullPolicy": "IfNotPresent", **container} for container in content[_CONTAINERS]]
         content = {**content, "spec.activeDeadlineSeconds": DEADLINE, _CONTAINERS: with_requests(unpulled)}
         has_own_resources = True
-        scope_earlier_fence(self.systems, ref, part(token, "scope"))
+        self.let_helpers_pass(ref, part(token, "scope"))
         until = self.clock.monotonic() + PATIENCE
         for attempt in count():
             try:

@@ -17,7 +17,6 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final, TypedDict, cast
 
-from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.pods.helper_pods import EXPORT_LABEL, PAUSE, HelperPods, failure_of_pod, part, placed
 from portkey_migrate.apps.pods.helper_starts import is_overdue
 from portkey_migrate.core.cluster.context import Context
@@ -189,7 +188,7 @@ class Exports(HelperPods, System):
             objects = left_by(change.ref)
             if (ended := Job.of(change.ref)).copy != RESTORE:
                 self._discard_failed_trial(replace(ended, what=TRIAL), token)
-            scope_earlier_fence(self.systems, objects[0], part(token, "scope"))
+            self.let_helpers_pass(objects[0], part(token, "scope"))
             for n, ref in enumerate(objects):
                 self.delete(ref, part(token, n))
         else:

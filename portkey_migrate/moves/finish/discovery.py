@@ -36,7 +36,7 @@ from portkey_migrate.moves.recipes.leftovers import EMPTY_NAMESPACE, KEPT_FILES,
 from portkey_migrate.moves.recorded import stored_items
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.network import VIRTUAL_ADDRESS
-from portkey_migrate.traffic.earlier_releases import calls, ingress_nginx, traefik
+from portkey_migrate.traffic.earlier_releases.recipe import TEMPORARY_STEPS
 from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay
 from portkey_migrate.traffic.relays.entrance import MakeOnce
 from portkey_migrate.traffic.stand_ins.steps import StandIn, StandInCopy
@@ -45,11 +45,7 @@ from portkey_migrate.traffic.stand_ins.steps import StandIn, StandInCopy
 
 _FENCES = (Fence, MakeFencePolicy)
 #: The steps whose objects no app needs. A name would not do: an object of an app can also begin with `pm-`.
-_TEMPORARY = (
-    *(MakeOnce, StandIn, BridgeToRelay, TryDump, MakeOwnNamespace, *_FENCES),
-    *(ingress_nginx.ProxyService, ingress_nginx.ProxyEndpoints, ingress_nginx.ClosedService, ingress_nginx.ProbeIngress),
-    *(traefik.ProxyTransport, traefik.ProbeMiddleware, calls.OpenToCalls, calls.LeadCalls),
-)
+_TEMPORARY = (MakeOnce, StandIn, BridgeToRelay, TryDump, MakeOwnNamespace, *_FENCES, *TEMPORARY_STEPS)
 #: A binding without its label would block the app, and a Pod needs its Secret until it ends. Other kinds come between these.
 _FIRST, _LAST = (BINDING, POLICY, "ResourceQuota", LABEL, "ReplicaSet", "Pod"), ("Namespace", EMPTY_NAMESPACE)
 _VOLUMES = ("PersistentVolumeClaim", "PersistentVolume")

@@ -37,7 +37,7 @@ _IS_FREE = ("ingress-address-is-free",)
 
 
 class _OfIngress(Step):
-    """A step for one Service of K3s. Earlier releases have recorded none, and meant that of the plan's controller."""
+    """A step for one Service of K3s. If it names none, it is for that of the plan's controller."""
 
     name_format = "{kind}{suffix}"
     namespace: str = ""
@@ -176,7 +176,7 @@ def objects_of_task(context: Context) -> CopiedObjects:
 
 
 def _releases(inventory: CopiedObjects | None) -> list[ReleaseAddress]:
-    """One step for each address. The move of an earlier release has no inventory."""
+    """One step for each address. Without an inventory, as for the roles of the task, one step stands for the plan's controller."""
     keys = map(ObjectKey.parse, inventory.objects if inventory is not None else ())
     return [ReleaseAddress(namespace=key.namespace, service=key.name, number=number) for number, key in enumerate(keys, 1)] or [ReleaseAddress()]
 

@@ -6,7 +6,14 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.items import Check, Confirm, Item, Undo, undo
 from portkey_migrate.core.model import Side
 from portkey_migrate.core.steps import Step
-from portkey_migrate.traffic.earlier_releases.calls import EndLeadingCalls, LeadCalls, LeadCallsBack, StopLeadingCalls, prepare_called_services
+from portkey_migrate.traffic.earlier_releases.calls import (
+    EndLeadingCalls,
+    LeadCalls,
+    LeadCallsBack,
+    OpenToCalls,
+    StopLeadingCalls,
+    prepare_called_services,
+)
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import ClosedService, CloseRoute, ProbeIngress, ProxyEndpoints, ProxyService, Route
 from portkey_migrate.traffic.earlier_releases.inventory import InventoryWithCalls
 from portkey_migrate.traffic.earlier_releases.traefik import (
@@ -19,6 +26,8 @@ from portkey_migrate.traffic.earlier_releases.traefik import (
 )
 
 _TRAEFIK, _NONE, _HTTPS = "traefik", "none", 443
+#: The steps whose objects `migrate finish` removes.
+TEMPORARY_STEPS = (ProxyService, ProxyEndpoints, ClosedService, ProbeIngress, ProxyTransport, OpenToCalls, LeadCalls)
 
 
 @dataclass(frozen=True)

@@ -59,14 +59,14 @@ def relays_are_ready(context: Context) -> CheckResult:
 
 
 def _entrances_unfit_for_cilium(context: Context) -> Iterator[CheckResult]:
-    """An earlier release has made these, or the cluster has got Cilium since."""
+    """Those that differ from what `migrate refresh` would make of them, for example because the cluster has got Cilium since."""
     for side in (side for side in SIDES if may_have_cilium(context, side)):
         without_cilium = entrance_secret(side, context.plan.connection_wait)[DIGEST_FIELD]
         digest = value_at(context.get(MakeEntranceSecret(side).ref(context)).object, DIGEST_FIELD)
         if digest in (None, without_cilium):
             what = f"the entrance of {CLUSTERS[side]} was not made for Cilium, so new connections fail in a downtime instead of waiting"
         elif MakeDetour(side).correction(context):
-            what = f"the entrance of {CLUSTERS[side]} is from an earlier release, and can lose a connection on Cilium"
+            what = f"the entrance of {CLUSTERS[side]} is out of date, and can lose a connection on Cilium"
         elif digest != entrance_secret(side, context.plan.connection_wait, has_cilium=True)[DIGEST_FIELD]:
             what = f"the entrance of {CLUSTERS[side]} is out of date, so connections may not wait as the plan says"
         else:

@@ -103,12 +103,12 @@ class MakeDetour(MakeEntranceService):
 
     kind = "entrance-detour"
     object_name = DETOUR
-    on_rollback = OnRollback.NOTHING  # it ends with the namespace, which a move of an earlier release may delete
+    on_rollback = OnRollback.NOTHING  # it ends with the namespace
     traffic_policy: ClassVar[str] = "Cluster"
     pod_port: ClassVar[int] = haproxy.DETOUR_PORT
 
     def correction(self, context: Context) -> Fields:
-        """The fields that separate a detour of an earlier release from the entrance's own port; none for any other."""
+        """The fields that lead the Service to `pod_port`; none if it leads there."""
         ports = value_at(context.get(self.ref(context)).object, "spec.ports") or []
         corrected = [{**port, "targetPort": self.pod_port} for port in ports]
         return {} if corrected == ports else {"spec.ports": corrected}
@@ -125,7 +125,7 @@ class MakeEntrance(_OfEntrance):
 
 
 def node_ports_of(context: Context, side: Side) -> list[int]:
-    """That of the entrance, and that of its detour, which earlier releases have not created."""
+    """That of the entrance, and that of its detour if that exists."""
     ports = {service["metadata"]["name"]: service["spec"].get("ports") for service in context.list(side, "Service", ENTRANCE)}
     if ENTRANCE not in ports:
         raise Blocked(f"Service {ENTRANCE}/{ENTRANCE} was deleted on {CLUSTERS[side]}")

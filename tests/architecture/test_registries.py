@@ -102,7 +102,8 @@ def test_each_module_with_steps_or_checks_is_listed(repo):
 
 def test_no_two_steps_or_checks_have_the_same_id():
     assert {step for module in registry.MODULES for step in registry.steps_of(module)} == set(registry.STEPS.values())
-    assert {check for module in registry.MODULES for check in registry.checks_of(module)} == set(registry.CHECKS.values())
+    checks = {check for module in registry.MODULES for check in registry.checks_of(module)}
+    assert sorted(check.id for check in checks) == list(registry.CHECKS)
 
 
 def test_each_method_is_listed(repo):

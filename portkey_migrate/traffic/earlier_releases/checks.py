@@ -15,7 +15,7 @@ from portkey_migrate.traffic.earlier_releases.probe_checks import of_all_hosts
 
 @check(
     blocks=False,
-    real_case="../data/test_claims_and_opened_services.py::test_node_port_of_an_opened_service_is_a_warning",
+    real_case="../traffic/earlier_releases/test_calls.py::test_node_port_of_an_opened_service_is_a_warning",
     sources="facts/kubernetes#connections-between-clusters",
 )
 def only_nodes_reach_called_services(context: Context) -> CheckResult:

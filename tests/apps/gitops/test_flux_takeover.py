@@ -144,7 +144,7 @@ def test_finished_job_of_a_helm_release_blocks_unless_it_is_a_hook(annotations, 
 
 
 def test_commit_removes_the_dependencies_also_from_the_copy_of_an_earlier_release():
-    assert not INVENTORY.adapts_kustomizations
+    assert not INVENTORY.gitops_needs
     change = Home().change_of(ResumeFlux("target", *NOTES))
     assert {**change.after, **change.sent_only} == {"spec.suspend": None, "spec.dependsOn": None}
 

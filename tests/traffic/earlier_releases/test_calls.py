@@ -4,10 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Observation
-from portkey_migrate.core.model.inventory import CalledService
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.moves.methods import method_for
 from portkey_migrate.moves.registry import check_by_id
-from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves, prepare_called_services
+from portkey_migrate.traffic.earlier_releases.calls import StopLeadingCalls, prepare_called_services, with_led_callers
+from portkey_migrate.traffic.earlier_releases.inventory import CalledService
 from tests.data.test_claim_guards import context_of as context_with
 from tests.support.earlier_releases import of_the_first_release
 from tests.support.inventories import make_inventory
@@ -30,13 +33,16 @@ def test_app_that_an_earlier_release_has_prepared_is_named(home):
     assert "(an earlier release prepared it" in check_by_id("callers-still-reach-the-app").run(context).message
 
 
-def test_way_of_an_earlier_release_to_the_app_is_found(home):
+def test_relays_of_a_new_move_replace_the_way_of_an_earlier_release(home):
     called, context = CalledService("shop", "shop", {"": 80}, ()), context_of(home, "shop")
     context.migration.reached, context.migration.recorded = (
         lambda subject, _: subject == "app/speedtest",
         lambda _: replace(WITHOUT_RELAYS, calls=(called,)),
     )
-    assert called_by_earlier_moves(replace(INVENTORY, owned=("Service/shop/shop",)), context) == (called,)
+    inventory = with_led_callers(make_inventory("shop"), context)
+    method, stop = method_for("singleton", ROLLING), StopLeadingCalls("target", "shop", "shop")
+    assert method.forward(context.app, inventory)["prepared"][-1] == stop
+    assert method.back(context.app, inventory)["planned"][0] == Undo(stop)
 
 
 @pytest.mark.parametrize(("addresses", "later"), [([{"ip": "192.0.2.9"}], {}), ([], {"spec.allocateLoadBalancerNodePorts": True})])

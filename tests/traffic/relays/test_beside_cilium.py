@@ -34,7 +34,7 @@ def test_only_the_entrance_beside_cilium_pauses_by_itself(context):
 
 
 def test_a_service_selects_the_relay_and_another_the_app_in_every_state(context):
-    preparation = Traffic(context.inventory).prepare(stops=True)
+    preparation = Traffic(context.inventory).prepare()
     created = [step for step in preparation if isinstance(step, KeepConnections) and step.desired(Observation(None), context)]
     assert {(step.side, step.ref(context).name): step.sent_only(context)["spec"]["selector"] for step in created} == {
         ("target", "pm-relay-wiki"): {"portkey-migrate.io/relay": "wiki"},

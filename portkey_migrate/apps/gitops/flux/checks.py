@@ -111,7 +111,7 @@ def _needs_are_met(context: Context) -> CheckResult:
 def _is_usable(context: Context, key: ObjectKey, *, is_variables: bool) -> CheckResult:
     """Flux puts an empty text in the place of a variable that it lacks. What K3s lacks too is optional."""
     found, named = context.get(key.ref("target")).object, f"{key.kind} {key.namespace}/{key.name}"
-    if not context.changes and follows_k3s(found):
+    if inventory_of(context).gitops_needs and not context.changes and follows_k3s(found):
         return ok()  # the move has not begun, and will copy it
     original = context.get(key.ref("source")).object if found is None or is_variables else None
     if found is None:

@@ -70,7 +70,7 @@ class Relocation:
     volumes: tuple[LocalVolume, ...] = ()  # those that are not on the destination yet
     workloads: tuple[str, ...] = ()  # "KIND/namespace/name" of those that mount one of them, and that run all the time
     pages: tuple[Page, ...] = ()
-    turn: int = 0  # counts the relocations of its task, also those that lead back. 0: of release 0.4.0
+    turn: int = 0  # counts the relocations of its task, also those that lead back
     backup_caches: tuple[BackupCache, ...] = ()
     serves_dns: bool = False
 

@@ -56,9 +56,9 @@ def copy_back_can_connect(context: Context) -> CheckResult:
 def _problems(context: Context) -> Iterator[CheckResult]:
     for volume in inventory_of(context).copied:
         result = context.results.get(f"copy-{AGAIN}:source/{volume.label}")
-        if result is None or NO_RETURN not in result.values:  # the role of an earlier release cannot read the result of a pass
-            what = f"it is not known whether a rollback could copy PVC {volume.label} back, because the result of its copy cannot be read"
-            yield report(context, "copy-back", [f"{volume.namespace}/{volume.claim}"], what, "apply the roles that `migrate roles` prints")
+        if result is None or NO_RETURN not in result.values:
+            what = f"it is not known whether a rollback could copy PVC {volume.label} back, because no pass has recorded a trial of that"
+            yield report(context, "copy-back", [f"{volume.namespace}/{volume.claim}"], what, "run the same command again")
         elif problem := result.values[NO_RETURN]:
             service = Pass(volume.namespace, volume.claim, "source", AGAIN).return_service
             cause = f"Pods on Talos do not reach {service}"

@@ -2,7 +2,7 @@
 
 A pass is one object here, `Ref("copies", "Pass", NAMESPACE, "CLAIM.SENDER.PASS")`. It exists while the sender is asked for it. If a Pod is
 lost, the next attempt replaces all helpers, which only costs the time to read both volumes again. `Helpers` are all of them, `Sender` and
-`Receiver` those of one side, and `Pull` is a Pod of earlier releases. They exist until the last one is deleted. `restore` has one Pod.
+`Receiver` those of one side. They exist until the last one is deleted. `restore` has one Pod.
 Creating `Helpers` starts both Pods without a pass, so that they get ready while the recipe waits for something else.
 
 A pass that keeps files takes two attempts if it needs new Pods: its sender is created only when its receiver runs. So a receiver that is still
@@ -38,7 +38,7 @@ from portkey_migrate.data.copy.store import CLAIM, Store, store_of
 from portkey_migrate.data.copy.volume_copy import program_files
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 
-SYSTEM, PASS, HELPERS, SENDER, RECEIVER, PULL = "copies", "Pass", "Helpers", "Sender", "Receiver", "Pull"
+SYSTEM, PASS, HELPERS, SENDER, RECEIVER = "copies", "Pass", "Helpers", "Sender", "Receiver"
 #: The names of the passes. `again` catches up before the app is stopped, `timed` shows how long the last one takes, and `last` is the downtime.
 FIRST, AGAIN, TIMED, LAST = "first", "again", "timed", "last"
 #: The name of the pass that undoes an unfinished copy back.
@@ -115,15 +115,15 @@ class Pass:
     def sides(self, kind: str = HELPERS) -> tuple[str, ...]:
         if kind == SENDER or self.name == RESTORE:
             return (self.sender,)
-        return (self.receiver,) if kind in (RECEIVER, PULL) else (self.receiver, self.sender)
+        return (self.receiver,) if kind == RECEIVER else (self.receiver, self.sender)
 
     def helpers(self, kind: str = HELPERS) -> Iterator[Ref]:
-        """All that can exist, the Pods of each side first. Earlier releases have given each pass helpers with a name of their own."""
+        """All that can exist, the Pods of each side first. Earlier releases have had helpers for each pass, and a Pod that pulls images."""
         names = [self.helper] if self.trial else dict.fromkeys((self.helper, _helper_name(self.ref.name)))
         for side in self.sides(kind):
             if side == self.receiver and not self.within:
-                yield self.pull
-            for name in names if kind != PULL else ():
+                yield Ref(side, "Pod", self.namespace, f"{self.helper}-images")
+            for name in names:
                 for object_kind in ("Pod", *(["Service"] if side == self.receiver else []), "ConfigMap", "Secret"):
                     yield replace(self.pod(side), kind=object_kind, name=name)
             if side == self.sender and self.return_service is not None:
@@ -131,10 +131,6 @@ class Pass:
 
     def pod(self, side: str) -> Ref:
         return Ref(self.within or side, "Pod", self.trial if self.trial and side == self.receiver else self.namespace, self.helper)
-
-    @property
-    def pull(self) -> Ref:
-        return Ref(self.receiver, "Pod", self.namespace, f"{self.helper}-images")
 
 
 class Copies(HelperPods):
@@ -229,9 +225,9 @@ class Copies(HelperPods):
         status["why_no_store"] = value_at(pods[copy.sides()[0]].object, WHY_NO_STORE) or ""
         status["pending"] = [side for side, pod in pods.items() if is_pending(pod)]
         status["is_overdue"] = any(is_overdue(pod, self.clock.now()) for pod in pods.values())
-        # The Pod that writes ends well only after a complete last pass or a restore. That is all that a role without `get pods/log` sees.
+        # The Pod that writes ends well only after a complete last pass or a restore.
         has_ended_well = copy.name in (LAST, RESTORE) and value_at(pods[copy.sides()[0]].object, "status.phase") == "Succeeded"
-        if line.get("phase") in ("done", "restored") or (has_ended_well and (output["forbidden"] or copy.name == RESTORE)):
+        if line.get("phase") in ("done", "restored") or (has_ended_well and copy.name == RESTORE):
             lost = [f"The receiving volume cannot store an ACL or attribute of {line['lost_acl']}"] if "lost_acl" in line else []
             texts = [*line.get("warnings", ()), *lost]
             return {**status, "done": True, "warning": self.for_display(copy.pod(copy.sender), ".\n".join(texts)) if texts else ""}
@@ -264,9 +260,9 @@ class Copies(HelperPods):
         reminds = bool(sent.get("reminds"))
         if _loss(copy.sender, sender) or is_overdue(sender, self.clock.now()) or not self._can_receive(copy, pods[copy.receiver], sent):
             return reminds  # a reminder replaces no Pod: the next look reports the loss, and counts it
-        if value_at(sender.object, "spec.containers")[0]["image"] != sent["image"]:
+        if value_at(sender.object, "spec.containers")[0]["image"] != sent["image"] or self._has_other_program(copy):
             return False
-        if copy.name == AGAIN and (self._app_has_started_since(copy, sender.object or {}) or self._has_other_program(copy, sent)):
+        if copy.name == AGAIN and self._app_has_started_since(copy, sender.object or {}):
             return False
         if not reminds and self._is_asked_already(copy, sender, _request_id(copy, move, token)):
             return True
@@ -279,12 +275,7 @@ class Copies(HelperPods):
         if value_at(sender.object, OWNERS) and not sent[copy.sender].get("owners"):
             wanted[OWNERS] = None
         call = part(token, f"reminder-{token.partition('#')[2]}" if reminds else "request")
-        try:
-            self.systems[copy.pod(copy.sender).system].send(Change(copy.pod(copy.sender), sender.fields([*wanted]), wanted), sender, call)
-        except SendRefused as error:
-            if error.status != HTTPStatus.FORBIDDEN:
-                raise
-            return reminds  # the role for a move of an earlier release lacks `patch pods`
+        self.systems[copy.pod(copy.sender).system].send(Change(copy.pod(copy.sender), sender.fields([*wanted]), wanted), sender, call)
         return True
 
     def _is_asked_already(self, copy: Pass, sender: Observation, request_id: str) -> bool:
@@ -297,10 +288,10 @@ class Copies(HelperPods):
             return False
         return copy_pods.fits(receiver.object or {}, sent, store_of(copy.written_claim).name)
 
-    def _has_other_program(self, copy: Pass, sent: Fields) -> bool:
-        """The program of an earlier release cannot try the way back."""
+    def _has_other_program(self, copy: Pass) -> bool:
+        """Whether `migrate` was updated since the Pods started. A program refuses a request with a field that it does not know."""
         program = replace(copy.pod(copy.sender), kind="ConfigMap")
-        return bool(sent.get("tries_return")) and value_at(self._read(program).object, "data") != program_files()
+        return bool(value_at(self._read(program).object, "data") != program_files())
 
     def _app_has_started_since(self, copy: Pass, sender: Mapping[str, Any]) -> bool:
         """A container keeps the folder that it has mounted. If somebody has replaced that folder, for a restore, the app now uses another one."""

@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, kept_files, value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import duration
@@ -26,7 +26,6 @@ from portkey_migrate.data.copy.copies import (
     HELPERS,
     LAST,
     MAY_BE_EMPTY,
-    PULL,
     RECEIVER,
     RESTORE,
     SENDER,
@@ -116,10 +115,8 @@ class CopyVolume(_OfPass):
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         helpers = [(verb, ref) for ref in self._pass.helpers() for verb in ("get", "create", "delete")]
+        asks = [(verb, self._pass.pod(self.sender)) for verb in ("patch", "get-log")]
         verb = "patch" if context.inventory is None or context.inventory.has_namespace_fence else "get"  # `scope_earlier_fence`
-        sender = self._pass.pod(self.sender)
-        first = context.changes.get(f"copy-{FIRST}:source/{self.label}")
-        asks = [] if first is not None and "request" not in first.sent_only else [("patch", sender), ("get-log", sender)]  # not in earlier releases
         return [*helpers, *asks, *((verb, Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -148,9 +145,8 @@ class CopyVolume(_OfPass):
         elif self.copy == AGAIN:
             sent["tries_return"] = True
             sent |= self._change_of_node(context)
-        first = context.changes.get(f"copy-{FIRST}:source/{self.label}")
-        # The sender has to outlive the stop of the app. A rollback has no `KeepSender`, and the role of an earlier release may not allow it.
-        if self.copy == LAST or (self.copies_back and self.copy == TIMED) or (first is not None and "request" not in first.sent_only):
+        # The sender has to outlive the stop of the app. A rollback has no `KeepSender`.
+        if self.copy == LAST or (self.copies_back and self.copy == TIMED):
             sent[self.sender].pop("owners", None)
         if self.copy != LAST:
             sent["idle"] = _IDLE if may_be_anywhere(context, self.namespace, self.claim, self.sender) else 0
@@ -180,7 +176,7 @@ class CopyVolume(_OfPass):
         return copies_of(context).has_written_nothing(self._pass)
 
     def _store_size(self, context: Context) -> int:
-        """For the files on K3s. 0: they were not measured, as by an earlier release, or the store is for those on Talos."""
+        """For the files on K3s. 0: no last pass has measured them, or the store is for those on Talos."""
         result = context.results.get(f"copy-{LAST}:source/{self.label}") if self._pass.writer.system == "source" else None
         return int(result.values.get(STORE_SIZE, 0)) if result is not None else 0
 
@@ -382,8 +378,8 @@ class CopyVolume(_OfPass):
     def _while_running(self, status: Mapping[str, Any], context: Context) -> CheckResult:
         if status.get("needs_sender"):
             return not_yet("the pass is starting", None, "the files to arrive", **{SEND_AGAIN: True})
-        if status["forbidden"] and self.effect == "" and self.copy != RESTORE:
-            return warn(f"left to the last pass, because {status['unread']}", "apply the roles that `migrate roles` prints")
+        if status["forbidden"]:
+            return block(f"its result cannot be read: {status['unread']}", "apply the roles that `migrate roles` prints")
         line, is_hidden = status["line"], status["unread"] and status["phase"] != "Pending"
         warning = status.get("warning") or (f"its progress is unknown: {status['unread']}" if is_hidden else "")
         progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(warning, line.get("reason", ""), context)
@@ -398,7 +394,7 @@ class CopyVolume(_OfPass):
 
     def _result(self, status: Mapping[str, Any], context: Context) -> CheckResult:
         line, warnings = status["line"], [status["warning"]] if status["warning"] else []
-        if self.copy == LAST and line.get("phase") == "done" and not line.get("sha256"):
+        if self.copy == LAST and not line.get("sha256"):
             return block("the pass has ended without a comparison of all files")
         if "lost_acl" in line and not self.copies_back:
             what = f"{status['warning']}. Apps can keep data in attributes, and without an ACL, users can lose or gain access"
@@ -417,7 +413,7 @@ class CopyVolume(_OfPass):
         seen = self._exposed_files(line)
         values |= {kept_files.EXPOSED: seen} if seen else {}
         if self.copy == TIMED and not self.copies_back:
-            warnings += self._warnings_of_exposed_files(seen, context)
+            warnings += self._warnings_of_exposed_files(seen)
             values |= self._forecast(status, values.get(STORE_SIZE, 0), context)
         fix = ""
         if line.get("kept"):  # a rollback names it at its end
@@ -433,10 +429,9 @@ class CopyVolume(_OfPass):
         fields = {self.sender: "exposed_on_sender", self._pass.sides()[0]: "exposed_on_receiver"}
         return {side: line[field] for side, field in fields.items() if field in line}
 
-    def _warnings_of_exposed_files(self, seen: Mapping[str, Sequence[str]], context: Context) -> list[str]:
-        """The Pods of an earlier release do not look for them, so then the journal answers."""
+    def _warnings_of_exposed_files(self, seen: Mapping[str, Sequence[str]]) -> list[str]:
         claim = f"{self.namespace}/{self.claim}"
-        found = [recorded for recorded in kept_files.exposed(context.migration.sent_rows()) if recorded.claim == claim] if not seen else []
+        found = []
         for side, names in seen.items():
             found += [kept_files.Exposed(side, claim, name) for name in names]
         return [kept_files.warning(found)] if found else []
@@ -576,11 +571,10 @@ class EndReceiver(EndCopy):
 
 
 class EndPull(EndCopy):
-    """Deletes the Pod with which an earlier release has pulled the images of the app."""
+    """An earlier release has deleted the Pod that pulled images. The other helpers go too, because the next pass replaces their program."""
 
     kind = "end-pull"
     name_format = "end-pull-{copy}:{sender}/{label}"
-    helpers = PULL
 
 
 def _figures(line: Mapping[str, Any]) -> Iterator[str]:

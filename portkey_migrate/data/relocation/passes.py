@@ -84,9 +84,8 @@ class CopyIntoFolder(_BetweenFolders, CopyVolume):
 
     def sent_only(self, context: Context) -> Fields:
         folder = self._folder(context)
-        request: dict[str, Any] = {"pass": "last", "seal": True} if self.copy == LAST else {"pass": "early"}
-        if self.copy == LAST and folder.relocation.turn:  # the Pods of release 0.4.0 do not know this field
-            request["passes_mark_on"] = True  # the rollback of the app's move looks for it
+        # The rollback of the app's move looks for the mark.
+        request = {"pass": "last", "seal": True, "passes_mark_on": True} if self.copy == LAST else {"pass": "early"}
         return {
             "image": helper_image(context, COPY_IMAGE),
             "source": on_nodes([folder.other.machine]),

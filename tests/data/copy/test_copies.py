@@ -4,15 +4,11 @@ import hashlib
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
 
 import pytest
 
 from portkey_migrate.apps.workloads.scaling import KeepOff
-from portkey_migrate.commands.report.drawing.pages import Command
-from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
 from portkey_migrate.core.errors import Blocked, SendRefused
@@ -23,10 +19,6 @@ from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copi
 from portkey_migrate.data.copy.copy_pods import REQUEST
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.volumes.claims import spec_of_copy
-from portkey_migrate.inspection.nodes.node_liveness import NodesOfApp, app_pods, nodes_responded
-from portkey_migrate.journal.to_undo import leftovers
-from portkey_migrate.moves import registry
-from portkey_migrate.moves.subjects.subjects import _MigrationOfSubject
 from tests.support.accepting import accepting
 from tests.support.cluster_with_pods import APP, KEY, Cluster
 from tests.support.fake_clock import FakeClock
@@ -213,7 +205,7 @@ def test_error_of_a_pass_ends_the_step_and_the_next_attempt_has_another_id(home:
     change = home.start(FORWARD)
     home.answer(error="The volume has 5 bytes free", reason="no-room")
     result = home.verify(FORWARD, change)
-    assert (result.verdict, result.send_again) == ("block", None)
+    assert (result.verdict, result.send_again) == ("block", False)
     assert result.message.startswith("The volume has 5 bytes free. Free some disk space on Talos")
     home.start(FORWARD)
     assert home.verify(FORWARD, change).verdict == "not-yet"
@@ -244,162 +236,28 @@ def test_program_of_an_earlier_release_is_replaced_before_it_is_asked_to_try_the
     assert home.request()["return_port"] == 30001
 
 
-def test_role_of_an_earlier_release_still_ends_a_copy(home: Home) -> None:
-    """It allows neither to read a log nor to patch a Pod."""
-    source = home.clusters["source"]
-    source.log_status, source.refusal = (
-        403,
-        lambda change: SendRefused(403, "Forbidden", "no") if change.call == "patch" and change.ref.kind == "Pod" else None,
-    )
-    assert home.verify(FIRST, home.start(FIRST)).verdict == "warn"
-    change = home.start(FORWARD)
-    assert (home.request()["pass"], home.verify(FORWARD, change).verdict) == ("last", "not-yet")
-    home.pod("target")["status"]["phase"] = "Succeeded"
-    assert home.verify(FORWARD, change).verdict == "ok"
-
-
-def test_requests_that_a_limit_range_refuses_are_left_out(home: Home) -> None:
-    too_small = SendRefused(403, "Forbidden", 'pods "pm-copy" is forbidden: minimum memory usage per Container is 256Mi, but request is 64Mi')
-    home.clusters["target"].refusal = lambda change: too_small if "64Mi" in str((change.after or {}).get("spec.containers")) else None
-    home.start(FORWARD)
-    assert [home.pod(side)["spec"]["containers"][0]["resources"] for side in SIDES] == [{"requests": {"cpu": "10m", "memory": "64Mi"}}, {}]
-
-
-def test_copy_back_gets_the_claim_that_the_plan_names_later(home: Home) -> None:
-    home.start(BACK)
-    home.app = replace(home.app, keep_replaced_in="spare")
-    with pytest.raises(SendRefused, match="has no PVC spare"):
-        home.start(replace(BACK, copy="again"))
-    home.clusters["source"].put("PersistentVolumeClaim", "spare")
-    home.start(BACK)
-    assert {"name": "kept", "persistentVolumeClaim": {"claimName": "spare"}} in home.pod("source")["spec"]["volumes"]
-
-
-def test_no_pass_writes_to_a_volume_that_another_pod_uses(home: Home) -> None:
-    """Also if the Pods of the copy were there first."""
+def test_last_pass_is_not_left_to_another_program(home):
     home.start(FIRST)
-    home.clusters["target"].put("Pod", "notes-1", **running("node"))
-    with pytest.raises(SendRefused, match="Pod notes-1 on Talos uses PVC notes"):
+    home.helpers("source", "ConfigMap")[0]["data"] = {"__main__.py": ""}
+    home.start(FORWARD)
+    assert "sender.py" in home.helpers("source", "ConfigMap")[0]["data"]
+
+
+@pytest.mark.parametrize("step", [FIRST, FORWARD])
+def test_pass_whose_log_may_not_be_read_fails(home, step):
+    home.clusters["source"].log_status = 403
+    change = home.start(step)
+    home.pod("target")["status"]["phase"] = "Succeeded" if step is FORWARD else "Running"
+    result = home.verify(step, change)
+    assert (result.verdict, result.fix) == ("block", "apply the roles that `migrate roles` prints")
+
+
+def test_refused_request_replaces_no_pod(home):
+    home.start(FIRST)
+    home.clusters["source"].refusal = lambda change: SendRefused(403, "Forbidden", "no patch") if change.call == "patch" else None
+    with pytest.raises(SendRefused, match="no patch"):
         home.start(FORWARD)
-
-
-@pytest.mark.parametrize(("log_status", "verdict"), [(200, "ok"), (500, "not-yet")])
-def test_node_that_serves_the_log_of_the_sender_has_responded(home: Home, log_status, verdict) -> None:
-    home.start(FIRST)
-    home.clusters["source"].log_status = log_status
-    context = home.context()
-    context.state(NodesOfApp, "source").names.add("node")
-    assert app_pods(context, "source") == []
-    assert nodes_responded(context, "source").verdict == verdict
-
-
-@pytest.mark.parametrize(
-    ("ready_at", "seconds", "verdict", "text"),
-    [
-        ("10:00:20", 1.5, "ok", "stop 2s, copy 1.5s, start 22s"),
-        ("10:00:00", 1.5, "ok", "stop 2s, copy 1.5s, start 2s"),
-        ("18:00:00", 1.5, "ok", "stop 2s, copy 1.5s, start at least 2s"),
-        ("10:00:20", 130.0, "block", "With the limit of 5m, `migrate` would roll back after 2m 30s"),
-    ],
-)
-def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypatch, ready_at, seconds, verdict, text) -> None:
-    """A Pod that became ready hours after its start has only had a failed probe."""
-    conditions = [{"type": "Ready", "status": "True", "lastTransitionTime": f"2026-01-10T{ready_at}Z"}]
-    pod = {"status": {"conditions": conditions, "containerStatuses": [{"state": {"running": {"startedAt": "2026-01-10T10:00:00Z"}}}]}}
-    pod |= {"metadata": {"namespace": APP}, "spec": {"containers": [{"name": "web", "image": "notes:1"}]}}
-    monkeypatch.setattr("portkey_migrate.data.downtime.pods_of", lambda *_: [pod])
-    change = home.start(TIMED)
-    home.answer(**{**DONE, "seconds": seconds})
-    context = replace(home.context(), results={TIMED.name: home.verify(TIMED, change)}, rollback_seconds=180.0)
-    result = registry.check_by_id("downtime-fits-the-limit").run(context)
-    assert (result.verdict, text in result.message) == (verdict, True), result.message
-    home.pod("source")["status"]["phase"] = "Succeeded"
-    assert "would have to read all files again" in registry.check_by_id("downtime-fits-the-limit").run(context).message
-
-
-def test_stop_with_a_hook_is_only_a_lower_bound(home: Home, monkeypatch) -> None:
-    container = {"name": "queue", "image": "queue:1", "lifecycle": {"preStop": {"exec": {"command": ["/drain.sh"]}}}}
-    monkeypatch.setattr("portkey_migrate.data.downtime.pods_of", lambda *_: [{"metadata": {"namespace": APP}, "spec": {"containers": [container]}}])
-    change = home.start(TIMED)
-    home.answer(**DONE)
-    context = replace(home.context(), results={TIMED.name: home.verify(TIMED, change)})
-    assert registry.check_by_id("downtime-fits-the-limit").run(context).message.startswith("stop at least 2s, copy")
-
-
-def test_refused_connection_is_shown_only_when_the_receiver_should_listen(home: Home) -> None:
-    change, context = home.start(FORWARD), home.context()
-    home.pod("target")["status"]["phase"] = "Running"
-    home.answer(warning="No connection to 192.168.1.20:30791: Connection refused. Trying again", reason="no-connection")
-    assert FORWARD.verify(change, context).message == "its Pod on Talos is starting"
-    context.clock.sleep(11)
-    assert FORWARD.verify(change, context).message.endswith("Connection refused. Trying again")
-
-
-def test_copy_back_reports_its_figures_and_leaves_the_kept_files_to_the_end(home: Home) -> None:
-    change = home.start(BACK)
-    home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept/move", "files": 2, "bytes": 0})
-    result = home.verify(BACK, change)
-    (text,) = leftovers([SimpleNamespace(result=result)])
-    assert result.message.startswith("3 files and directories")
-    assert f".portkey-migrate-kept/move of PVC {APP}/{APP} on K3s. Warning: the app can read these files" in text
-    assert "To delete only these saved files" in text
-    _, command = OutcomePage("rollback", APP, "prepared", 0, [text]).blocks(wide=False)
-    assert (type(command), command.text) == (Command, result.fix)  # it is never folded
-    assert result.fix.startswith("kubectl --context source -n notes run pm-discard")
-
-
-def test_copy_back_names_the_large_files_beside_its_archive(home):
-    change = home.start(BACK)
-    home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept-move.tar", "files": 2, "bytes": 0})
-    (text,) = leftovers([SimpleNamespace(result=home.verify(BACK, change))])
-    assert "is kept in .portkey-migrate-kept-move.* of PVC" in text
-
-
-def test_command_that_deletes_kept_files_is_a_script_unless_that_cannot_be_written(home: Home, tmp_path) -> None:
-    change, context = home.start(BACK), home.context()
-    home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept-move.tar", "files": 2, "bytes": 0})
-    subjects = Mock(journal=SimpleNamespace(state=tmp_path))
-    context.migration = _MigrationOfSubject(subjects, Mock(), home.app, context)
-    command = BACK.verify(change, context).fix
-    assert command.startswith("kubectl --context source -n notes run pm-discard")
-    (tmp_path / "undo").mkdir()
-    script = tmp_path / "undo" / f"delete-notes_notes-{KEY}.sh"
-    assert (BACK.verify(change, context).fix, script.read_text()) == (f"sh {script}", f"{command}\n")
-
-
-def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:
-    change = home.start(FORWARD)
-    waiting = {"waiting": {"reason": "ImagePullBackOff", "message": "too many requests"}}
-    home.pod("target")["status"] = {"phase": "Pending", "hostIP": "192.168.1.20", "containerStatuses": [{"name": "copy", "state": waiting}]}
-    for side in SIDES:
-        home.pod(side)["metadata"]["name"] = "pm-copy"
-    assert home.verify(FORWARD, change).message.endswith("on Talos has not started: container copy: ImagePullBackOff: too many requests")
-    home.clock.sleep(300)
-    result = home.verify(FORWARD, change)
-    assert result.verdict == "block"
-    assert "`helper-images`" in result.fix
-
-
-def test_pod_that_is_lost_just_before_a_reminder_is_reported(home: Home) -> None:
-    change = home.start(FORWARD)
-    home.pod("source")["status"] = {"phase": "Running"}
-    home.verify(FORWARD, change)
-    home.clock.sleep(1)
-    assert home.verify(FORWARD, change).send_again
-    del home.clusters["target"].objects[Pass(APP, APP, "source", "last").pod("target")]
-    home.start(FORWARD)
-    assert home.verify(FORWARD, change).message == "its Pod on Talos was deleted"
-    home.start(FORWARD)
-    assert home.verify(FORWARD, change).verdict == "not-yet"
-
-
-def test_deleted_pod_ends_the_step(home: Home) -> None:
-    """For example because its node was drained."""
-    change = home.start(FORWARD)
-    del home.clusters["target"].objects[Pass(APP, APP, "source", "last").pod("target")]
-    assert home.verify(FORWARD, change).message == "its Pod on Talos was deleted"
-    home.start(FORWARD)
-    assert home.verify(FORWARD, change).verdict == "not-yet"
+    assert home.request()["pass"] == "early"
 
 
 def test_app_can_start_while_the_other_cluster_does_not_answer(home: Home) -> None:

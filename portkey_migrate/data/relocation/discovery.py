@@ -45,7 +45,7 @@ def read_relocation(task: Task, destination: Destination, context: Context) -> R
 
 def next_relocation(destination: Destination, volumes: Sequence[LocalVolume], context: Context) -> Relocation:
     """A new relocation of the subject. Its objects get names of their own, because an earlier one can have left a directory."""
-    turn = 1 + max((earlier.turn or 1 for earlier in relocations_of_task(context.subject, context)), default=0)
+    turn = 1 + len(relocations_of_task(context.subject, context))
     name = own_name(f"task{turn if turn > 1 else ''}-{context.subject.partition('/')[2]}")
     relocation = Relocation(destination, name, tuple(volumes), turn=turn)
     app = _app(destination, context) if volumes else None

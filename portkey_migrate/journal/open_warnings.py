@@ -1,8 +1,10 @@
-"""The warnings that commands have shown, until their cause is gone. Each is one row of the table `meta`, which earlier versions ignore."""
+"""The warnings that commands have shown, until their cause is gone. Each is one row of the table `meta`."""
 
 import json
 from collections.abc import Mapping
 from typing import NamedTuple
+
+from portkey_migrate.journal.earlier_releases.texts import OBSOLETE_WARNINGS
 
 _PREFIX = "warning "
 
@@ -28,4 +30,5 @@ def row_name(subject: str, topic: str) -> str:
 
 def open_warnings(meta: Mapping[str, str]) -> list[OpenWarning]:
     """The row of a warning whose cause is gone is empty."""
-    return [OpenWarning.of(value) for name, value in sorted(meta.items()) if name.startswith(_PREFIX) and value]
+    stored = (OpenWarning.of(value) for name, value in sorted(meta.items()) if name.startswith(_PREFIX) and value)
+    return [warning for warning in stored if warning.topic not in OBSOLETE_WARNINGS]

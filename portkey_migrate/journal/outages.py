@@ -3,7 +3,7 @@
 An outage usually spans several transitions: it begins in the one to `quiesced` and ends in the one to `routed`, or in a rollback.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -27,29 +27,12 @@ class Outage:
 def outages(transitions: Sequence[Any]) -> list[Outage]:
     """All outages, the oldest first. `transitions`: all of one subject, the oldest first."""
     out: list[Outage] = []
-    for move, since, until in _times(transitions):
-        if out and out[-1].until is None:
-            out[-1].ended, out[-1].until = move, until
-        elif since is not None:
-            out.append(Outage(move, move, since, until))
-    return out
-
-
-def _times(transitions: Sequence[Any]) -> Iterator[tuple[Any, datetime | None, datetime | None]]:
-    """Each transition with the start and the end of an outage in it.
-
-    Earlier releases have recorded a start in a commit, while users were served. Their next rollback then recorded no start of its own,
-    and wrote its end into the commit.
-    """
-    commit = None
     for move in transitions:
-        if move.down_from is not None and is_commit(move):
-            commit = move
-        elif commit is not None and move.direction == "back" and move.outcome != "blocked":
-            yield (move, move.down_from, move.down_to) if move.down_from else (move, move.begun, commit.down_to)
-            commit = None
-        else:
-            yield move, move.down_from, move.down_to
+        if out and out[-1].until is None:
+            out[-1].ended, out[-1].until = move, move.down_to
+        elif move.down_from is not None:
+            out.append(Outage(move, move, move.down_from, move.down_to))
+    return out
 
 
 def connection_wait(move: Any, rows: Iterable[Any]) -> float:

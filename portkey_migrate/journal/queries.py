@@ -17,7 +17,7 @@ from portkey_migrate.journal import file, formats, statements
 from portkey_migrate.journal.commit import Question, words_of
 from portkey_migrate.journal.connection import connected
 from portkey_migrate.journal.read import reading, reading_as_stored
-from portkey_migrate.journal.rows import AnyRow, CheckRecord, Pin, Position, Row, Subject, Transition, from_cells, text
+from portkey_migrate.journal.rows import AnyRow, CheckRecord, Pin, Position, Row, Subject, Transition, from_cells, in_todays_form, text
 from portkey_migrate.journal.tables import schema
 from portkey_migrate.journal.to_undo import transitions_to_undo
 from portkey_migrate.journal.trials import RecordedTrial, latest_trials
@@ -35,7 +35,7 @@ class Queries:
 
     def _select[R: AnyRow](self, row: type[R], statement: Executable, **values: object) -> list[R]:
         def query(db: Connection) -> list[R]:
-            return [self._from_cells(row, tuple(cells)) for cells in db.execute(statement, values).all()]
+            return in_todays_form(row, [self._from_cells(row, tuple(cells)) for cells in db.execute(statement, values).all()])
 
         return list(self._answer((statement, *values.items()), query))
 

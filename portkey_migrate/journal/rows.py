@@ -16,7 +16,9 @@ from typing import Any, ClassVar, Literal, NamedTuple
 from portkey_migrate.core.model import Change, Direction, Ref
 from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.results import CheckResult
-from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.journal.earlier_releases.changes import todays_change
+from portkey_migrate.journal.earlier_releases.transitions import with_strategy, without_false_outages
 from portkey_migrate.journal.formats import converted, decoded, stamped
 from portkey_migrate.journal.stored_texts import PURPOSES, Purpose, read_fixes
 
@@ -79,7 +81,7 @@ def _change_data(change: Change) -> dict[str, Any]:
 
 def _change(stored: Mapping[str, Any]) -> Change:
     data = converted("change", stored)
-    return Change(Ref(*data["ref"]), data["before"], data["after"], data.get("along", {}), data.get("uid", ""))
+    return todays_change(Change(Ref(*data["ref"]), data["before"], data["after"], data.get("along", {}), data.get("uid", "")))
 
 
 def _result(stored: str) -> CheckResult:
@@ -88,11 +90,6 @@ def _result(stored: str) -> CheckResult:
         data["watch"] = Ref(*data["watch"])
     fixes = read_fixes(data.pop("fix", ""))
     return CheckResult(**data, fixes=fixes)
-
-
-def older_method_at_once(stored: str) -> str:
-    """The method in a name such as `copy-at-once`, with which earlier releases recorded that strategy; "" for any other name."""
-    return stored.removesuffix("-at-once") if stored.endswith("-at-once") else ""
 
 
 # ---- rows ----
@@ -133,10 +130,6 @@ class Subject:
     serves: str = ""  # where users were routed last: source, target or nobody; "": as before the migration
     strategy: str = field(default="", kw_only=True)  # no column: that of its move, else of the plan. "": it was not looked up
 
-    def __post_init__(self) -> None:
-        if method := older_method_at_once(self.method):
-            vars(self).update(method=method, strategy=ALL_AT_ONCE)
-
     @property
     def id(self) -> str:
         return f"{self.kind}/{self.name}"
@@ -173,10 +166,6 @@ class Transition:
     error: str = ""
     who: str = ""  # the operator who began it
     guarantee: Mapping[str, str] = field(default_factory=dict)  # of its method: what happens to data; see `recipes.Guarantee`
-
-    def __post_init__(self) -> None:
-        if method := older_method_at_once(self.method):
-            vars(self).update(method=method, found={**self.found, "strategy": ALL_AT_ONCE} if self.found else {})
 
     @property
     def gives_up_rollback(self) -> bool:
@@ -272,13 +261,19 @@ def from_cells[R: AnyRow](row: type[R], cells: Sequence[Any]) -> R:
     """A row from its cells, in the order of `column_names`. A NULL gives the default of its field."""
     decoders = row.decoders
     named = zip(column_names(row), cells, strict=True)
-    return row(**{name: decoders[name](cell) if name in decoders else cell for name, cell in named if cell is not None})
+    fields = {name: decoders[name](cell) if name in decoders else cell for name, cell in named if cell is not None}
+    return row(**with_strategy(row.table, fields))
+
+
+def in_todays_form[R: AnyRow](row: type[R], rows: list[R]) -> list[R]:
+    """The result of a query, with the conversions that depend on other rows."""
+    return [*without_false_outages(rows)] if row is Transition else rows
 
 
 def select[R: AnyRow](db: sqlite3.Connection, row: type[R], rest: str = "", values: Sequence[Any] | Mapping[str, Any] = ()) -> list[R]:
     """The rows of a table. `rest`: the part of the SELECT after the name of the table."""
     columns = ", ".join(f'"{name}"' for name in column_names(row))  # quoted because `transition` and `check` are words of SQL
-    return [from_cells(row, cells) for cells in db.execute(f"SELECT {columns} FROM {row.table} {rest}", values)]
+    return in_todays_form(row, [from_cells(row, cells) for cells in db.execute(f"SELECT {columns} FROM {row.table} {rest}", values)])
 
 
 class Position(NamedTuple):

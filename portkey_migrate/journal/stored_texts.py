@@ -21,7 +21,7 @@ class Purpose(StrEnum):
 PURPOSES = {purpose.value: purpose for purpose in Purpose}
 #: The message of a result that a restored journal has only inferred from the clusters.
 DONE_ON_LOST_COMPUTER = "done on the lost computer"
-#: A rollback runbook without this sentence is from a release whose commands neither waited nor compared checksums.
+#: A rollback runbook without this sentence is written again.
 STOP_AT_A_FAILURE = "If a step fails, do not go on: remove the cause, and repeat it."
 
 _CLUSTER_PROGRAMS = ("argocd", "ceph", "env", "flux", "helm", "kubectl", "migrate", "pveum", "pvesh", "qm", "rbd", "talosctl", "velero")
@@ -35,10 +35,6 @@ def is_inferred(message: str) -> bool:
 
 def leads_to_planned(runbook: str) -> bool:
     return runbook.partition("\n")[0].endswith(" to planned")
-
-
-def lacks_checks(runbook: str) -> bool:
-    return STOP_AT_A_FAILURE not in runbook
 
 
 def parts_of_question(question: str) -> tuple[str, str]:

@@ -10,12 +10,8 @@ from portkey_migrate.core.errors import MigrateError, UnsafeFile
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import file, seal, state_files
-from portkey_migrate.journal.stored_texts import lacks_checks, leads_to_planned
-
-_OUTDATED = (
-    "Warning: an earlier release wrote {name}. Its commands neither wait for Pods to end nor stop at a wrong checksum. "
-    "The next `advance` or `rollback` writes it again."
-)
+from portkey_migrate.journal.earlier_releases.texts import warning_about_runbook
+from portkey_migrate.journal.stored_texts import leads_to_planned
 
 
 class RollbackRunbooks(NamedTuple):
@@ -52,7 +48,7 @@ class RollbackRunbooks(NamedTuple):
             return [Line(f"{self.subject} has no commands for a rollback by hand. `migrate` writes them when it prepares an app.")]
         return [
             *(Verbatim(tuple(text.splitlines()), "text") for _, text in self.pages),
-            *(Line(_OUTDATED.format(name=name)) for name, text in self.pages if lacks_checks(text)),
+            *(Line(warning) for page in self.pages if (warning := warning_about_runbook(*page))),
             Line(),
         ]
 

@@ -119,7 +119,7 @@ class JoinThrough(HostStep):
     timeout = 300.0
     verbs = ("create",)
     node: str
-    request: str = ""  # the name of the step that has asked K3s for the removal; earlier releases have stored none
+    request: str = ""  # the name of the step that has asked K3s for the removal
 
     @property
     def takes_back(self) -> str:

@@ -21,7 +21,6 @@ from portkey_migrate.systems.proxmox import is_success, proxmox_of
 from portkey_migrate.systems.proxmox.vm_configuration import (
     KEPT_BECAUSE,
     REMOVED_VOLUME,
-    as_written,
     boot_order,
     card_number,
     drives,
@@ -48,10 +47,6 @@ class VmStep(Step):
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, self.object_kind, "", str(self.vm))
-
-    def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
-        """An earlier release has recorded a drive in the spelling of its owner, which Proxmox does not keep."""
-        return replace(undo, after=undo.after and {path: _as_written(path, value) for path, value in undo.after.items()})
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         watch, ends = Ref(SYSTEM, change.ref.kind, "", ""), "Proxmox to finish its task"
@@ -194,7 +189,6 @@ class _ChangeMedium(VmStep):
     """
 
     def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
-        undo = super().undo_to_send(undo, observed, context)
         lost = [path for path, value in (undo.after or {}).items() if "media=cdrom" in str(value) and not self._can_insert(value, context)]
         undo = replace(undo, after={**(undo.after or {}), **dict.fromkeys(lost, _EMPTY_DRIVE)})
         emptied = [path for path in undo.before or () if value_at(observed.object, path) == _EMPTY_DRIVE]
@@ -343,10 +337,6 @@ def new_volume(context: Context, gib: int, options: str) -> str:
     """The line that creates a volume on the storage of the plan, in a format that can have snapshots."""
     storage = _settings(context).storage
     return f"{storage}:{gib},{'format=qcow2,' if proxmox_of(context).stores_files(storage) else ''}{options}"
-
-
-def _as_written(path: str, value: Any) -> Any:
-    return as_written(split_path(path)[-1], value) if path.startswith("config.") and isinstance(value, str) else value
 
 
 class CreatedDisk(NamedTuple):

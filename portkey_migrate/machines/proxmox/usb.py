@@ -33,10 +33,10 @@ class _OfUsbDevice(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         observed = context.get(change.ref)
-        vm = change.ref.namespace or change.ref.name  # the change of an earlier release names the whole configuration
         if change.compare(observed) == "after":
-            return ok(f"VM {vm} is changed")
+            return ok("the VM is changed")
         if (observed.object or {}).get("pending"):
+            vm = change.ref.namespace
             return block(f"VM {vm} gets the USB device only at its next start", Fix(to_copy=shell_line(["qm", "pending", vm])))
         return super().verify(change, context)
 

@@ -38,7 +38,7 @@ class OutageRecord:
         )
         if not self.run.hooks.has_outage or not begins:
             return
-        if not outages.is_down([move for move in self.run.journal.transitions(self.run.transition.subject) if not outages.is_commit(move)]):
+        if not outages.is_down(self.run.journal.transitions(self.run.transition.subject)):
             self.run.journal.record_outage_start(self.run.transition.id, self.run.context.now())
             self.run.say({"event": "down", "subject": self.run.transition.subject, "name": item.name})
 

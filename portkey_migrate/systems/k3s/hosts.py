@@ -302,8 +302,8 @@ def command(change: Change) -> str:
 
 
 def _sent_service(change: Change) -> K3sService:
-    """The service as it was read for a change. One that an earlier release has recorded is for a default installation."""
-    return K3sService(**change.sent_only.get("service", {}))
+    """The service as it was read for a change."""
+    return K3sService(**change.sent_only["service"])
 
 
 def _list_databases(service: K3sService) -> str:

@@ -86,8 +86,7 @@ class JournalSecrets:
         """Deletes the copy of this journal. The first Secret goes last, so that the next command goes on after a kill."""
         first = self._call("GET", JOURNAL_SECRET)
         if first is not None and _annotation(first, _JOURNAL) == lineage:
-            has_had_files = _FILES in first["metadata"]["annotations"]  # the role of an earlier release lacks their names
-            for names in (*(_FILE_SETS if has_had_files else ()), *_PART_SETS, [JOURNAL_SECRET]):
+            for names in (*_FILE_SETS, *_PART_SETS, [JOURNAL_SECRET]):
                 for name in names:
                     self._call("DELETE", name)
 

@@ -10,6 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, MachineSettings, Node, NodeInventory, Ref
 from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.journal.earlier_releases.changes import todays_change
 from portkey_migrate.machines.proxmox.efi_disks import AttachNewEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import VmSnapshot
 from portkey_migrate.machines.proxmox.steps import AttachNewDisk, DetachDisk, EjectIso, PowerOff, prepare_for_talos
@@ -174,7 +175,7 @@ def test_disk_whose_line_was_written_by_hand_returns(host, context, line):
 def test_undo_that_an_earlier_release_has_recorded_gets_the_spelling_of_proxmox(context):
     ref = DetachDisk(104).ref(context)
     recorded = Change(ref, {"config.scsi0": None}, {"config.scsi0": f"{INVENTORY.volume},iothread=1,discard=on"})
-    assert DetachDisk(104).undo_to_send(recorded, context.get(ref), context).after == {"config.scsi0": f"{INVENTORY.volume},discard=on,iothread=1"}
+    assert todays_change(recorded).after == {"config.scsi0": f"{INVENTORY.volume},discard=on,iothread=1"}
 
 
 def test_disk_in_a_directory_can_have_snapshots(context):

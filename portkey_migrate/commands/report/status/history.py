@@ -145,7 +145,7 @@ def _move(one: Any, rows: Sequence[Any]) -> dict[str, Any]:
         "error": one.error,
         "why": one.why,
         "downFrom": words.utc(one.down_from),
-        "downTo": words.utc(one.down_from if outages.is_commit(one) else one.down_to),  # earlier releases have begun a false outage there
+        "downTo": words.utc(one.down_to),
         "rows": [
             {
                 "row": f"{row.transition}.{row.n}",

@@ -89,7 +89,7 @@ def way_back(app: Subject, records: Sequence[CheckRecord], k3s: K3s, *, is_close
 
 
 def _machines_of_volumes(app: Subject, records: Sequence[CheckRecord]) -> Sequence[str]:
-    """Earlier releases have not recorded them."""
+    """The name "" stands for an unknown machine. A move that a restore has inferred from the clusters has no entry checks."""
     for record in reversed(records):
         if VOLUME_MACHINES in record.result.values:
             return list(record.result.values[VOLUME_MACHINES])

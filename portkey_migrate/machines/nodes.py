@@ -70,7 +70,7 @@ class RemoveEtcdMember(Step):
 class ForgetEarlierRemoval(Step):
     """Deletes the name of a removed etcd member from a Node that has joined again. With it, K3s would skip the next removal.
 
-    A conversion does so too, because the rollbacks of earlier releases have left that name (facts/k3s#removing-a-server).
+    A conversion does so too, because whoever removes a member and lets it join again leaves that name (facts/k3s#removing-a-server).
     """
 
     kind = "forget-earlier-removal"

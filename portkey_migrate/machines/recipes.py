@@ -28,7 +28,7 @@ _KEEP_K3S = "The machine then cannot return to K3s. To keep K3s, set `install-di
 
 
 def _erased(machine: NodeInventory) -> list[Disk]:
-    """It is empty if an earlier release began the move: then only the operator knows the disks."""
+    """The disks that Talos may erase. There are none if the machine was not read, as for a recipe that is only shown."""
     return machine.hardware.erased_disks if machine.hardware is not None else []
 
 

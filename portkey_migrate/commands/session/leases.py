@@ -17,7 +17,7 @@ from portkey_migrate.commands.session.other_migrations import (
     RESTORE,
     described,
     kubes_of,
-    refuse_earlier_release,
+    refuse_objects_of_others,
     refuse_other_journal,
     refuse_running_command,
 )
@@ -207,7 +207,7 @@ class Leases:
             self._refuse(cluster, found[side])
         if not known and not any(found.values()):
             self._refuse_ended_migration([side for side, cluster in new.items() if not (cluster.silence or cluster.is_forbidden)])
-        refuse_earlier_release([cluster.api.kube for cluster in new.values() if not cluster.silence], self.journal)
+        refuse_objects_of_others([cluster.api.kube for cluster in new.values() if not cluster.silence], self.journal)
         for side, cluster in new.items():
             if not (cluster.silence or cluster.is_forbidden):
                 self._take(cluster, found[side])

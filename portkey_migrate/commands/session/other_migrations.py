@@ -1,6 +1,6 @@
 """Notices that the clusters are ahead of this folder: another journal migrates them, or a newer copy of this one.
 
-The Lease tells it. Earlier releases wrote none, so their migrations are recognized by the temporary objects of their moves.
+The Lease tells it. A migration whose role may not write the Lease is recognized by the temporary objects of its moves.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -41,7 +41,7 @@ def refuse_other_journal(kube: Kube, lease: Lease, journal: Any) -> None:
         raise OlderJournal(what, why=f"{described(lease, cluster)}. {_WAY_ON}", hint=RESTORE)
 
 
-def refuse_earlier_release(kubes: Sequence[Kube], journal: Any, listed: Listed | None = None) -> None:
+def refuse_objects_of_others(kubes: Sequence[Kube], journal: Any, listed: Listed | None = None) -> None:
     """For clusters without a Lease. A migration that has changed something is not refused: it must be able to end, whatever another has left."""
     if journal.position().attempts:
         return
@@ -74,7 +74,7 @@ def other_migration_in(kubes: Sequence[Kube], journal: Any, clock: Clock, listed
             with suppress(SendError):
                 if (lease := LeaseApi(kube, clock).read()) is not None:
                     refuse_other_journal(kube, lease, journal)
-        refuse_earlier_release(kubes, journal, listed)
+        refuse_objects_of_others(kubes, journal, listed)
     except Locked as error:
         # The journal of a finished migration still describes its apps when the next migration has begun.
         if isinstance(error, OlderJournal) or not journal.position().attempts:

@@ -127,7 +127,7 @@ class _Replanning:
         return init.with_machines(home, self.connections, command, self.progress, were_read=self._read_before(versions))
 
     def _read_before(self, versions: Versions) -> Sequence[str]:
-        """The nodes whose answers are in the plan. An earlier release has not recorded them, but it could write a MAC address only for these."""
+        """The nodes whose answers are in the plan. Without a record in state/, which is not in Git, a MAC address shows them."""
         with_mac = [name for name, node in versions.wrote.nodes.items() if isinstance(value_at(node, "mac"), str)]
         return [*(init.load_seen(self.state) or {}).get("read", with_mac)]
 

@@ -148,7 +148,7 @@ class AttachNewDisk(VmStep):
 
 
 def _reason_to_keep(context: Context) -> str:
-    """Why the Talos disk must not be destroyed; "" if it may. A rollback that an earlier release has recorded does not look for data."""
+    """Why the Talos disk must not be destroyed; "" if it may."""
     if f"apply-config:{_machine(context).name}" not in context.changes:
         return ""
     result = context.results.get("talos-disk-has-no-data")

@@ -99,7 +99,7 @@ def address_of(context: Context, node: Node) -> str:
 
 
 def hardware_of(context: Context, node: Node) -> Hardware:
-    """What was read from a machine before it left K3s. It is empty for a new machine, and for a move that an earlier release began."""
+    """What was read from a machine before it left K3s. It is empty if nothing was read, as for a new machine."""
     found = _inventory(context, node)
     return found.hardware if found is not None and found.hardware is not None else Hardware()
 

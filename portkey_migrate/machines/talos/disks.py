@@ -250,7 +250,7 @@ def _with_further_volumes(plan: Plan) -> list[str]:
 
 
 def _at_begin_of_downtime(context: Context) -> Mapping[str, Any]:
-    """What `talos-disks-have-room` found then. It is empty in a rolling migration, and if an earlier release began the downtime."""
+    """What `talos-disks-have-room` found then. It is empty in a rolling migration, and if the check ran on a lost computer."""
     result = context.migration.result_of_row("task/begin-downtime", talos_disks_have_room.id) if context.plan.moves_at_once else None
     return result.values if result is not None else {}
 

@@ -253,7 +253,7 @@ def installer_fits_the_machine(context: Context) -> CheckResult:
         return unknown("only a node has a machine", cluster="talos")
     if context.node.board:
         return boards.compare_release(context.node, context.plan, talos_of(context).release(address_of(context, context.node)))
-    firmware = context.migration.passed_entry_check(context.subject, "machine-firmware-fits")  # an earlier release can have run it
+    firmware = context.migration.passed_entry_check(context.subject, "machine-firmware-fits")  # the plan can name another installer since
     if firmware is not None and (refusal := refusal_of_installer(context.node, context.plan, str(firmware.values.get("value")))):
         return refusal.changed(values={**refusal.values, OWNER_CAN_MEND: True})
     return _compare_platforms(context, context.node)

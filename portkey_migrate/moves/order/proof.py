@@ -234,7 +234,7 @@ class _Walk:
         return f"no phase commits {listed(apps)}, so the nodes with their data stay in K3s until you commit them" if apps else ""
 
     def _small_control_planes(self) -> str:
-        """Only a warning: earlier releases have written such plans, and requests of memory do not prove that a control plane fails."""
+        """Only a warning, because requests of memory do not prove that a control plane fails."""
         small = sorted(self.needs.too_small.intersection(self._control_planes))
         return f"{TOO_SMALL.format(listed(small))}: set `becomes: worker`, and begin with a larger node" if small else ""
 

@@ -105,7 +105,7 @@ def cards(hardware: Hardware, address: str, plan: Plan) -> list[dict[str, Any]]:
 
 
 def pod_networks(plan: Plan) -> list[str]:
-    """A plan of 0.4.0 has the Pod CIDR of K3s only as that of Talos."""
+    """The Pod CIDRs of both clusters. `source.pods` is optional, and `migrate init` proposes the CIDR of K3s for Talos."""
     return [plan.source.facts.get("pods") or K3S_PODS, *filter(None, [plan.target.facts.get("pods")])]
 
 

@@ -19,6 +19,7 @@ from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.journal import age_passphrase, archive, state_files
+from portkey_migrate.journal.earlier_releases.passphrases import other_spellings
 
 KEY_FILE: Final = "journal-key.json"  # in the folder of the credentials
 PASSPHRASE_FILE: Final = "journal-passphrase"  # noqa: S105 (the name of the file beside it, which exists only for a generated one)
@@ -76,10 +77,9 @@ class CopyKey:
 
 
 def spellings(passphrase: str) -> list[str]:
-    """The first one encrypts. Earlier releases have used the text as it came: with the byte order mark of its file, or decomposed accents."""
-    text = passphrase.removeprefix("\N{BOM}").strip()
-    forms = (normalize("NFC", text), normalize("NFD", text))
-    return [*dict.fromkeys((forms[0], passphrase, forms[1], *("\N{BOM}" + form for form in forms)))]
+    """The forms of a passphrase that can open a copy. The first one encrypts."""
+    normal = normalize("NFC", passphrase.removeprefix("\N{BOM}").strip())
+    return [*dict.fromkeys([normal, *other_spellings(passphrase, normal)])]
 
 
 def repository_password(passphrase: str) -> str:

@@ -26,6 +26,7 @@ from portkey_migrate.core.ports import Clock, Ids
 from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal import file, hmac_keys, lock, open_warnings, state_files, statements, trust
 from portkey_migrate.journal.commit import Commits, Question, require_one_row
+from portkey_migrate.journal.earlier_releases.texts import warning_about_runbook
 from portkey_migrate.journal.earlier_releases.upgrade import upgrade
 from portkey_migrate.journal.forecasts import Forecast
 from portkey_migrate.journal.formats import stamped
@@ -53,7 +54,6 @@ from portkey_migrate.journal.rows import (
 )
 from portkey_migrate.journal.seal import Seal, verified_seal
 from portkey_migrate.journal.seeding import Lifecycles, Seeding
-from portkey_migrate.journal.stored_texts import lacks_checks
 
 
 def create_journal(path: Path, world: str, ids: Ids) -> None:
@@ -465,7 +465,7 @@ class Journal(Queries):
         outdated = set()
         for page in (self.state / "undo").glob("*.md"):
             text = state_files.read(page).decode(errors="replace")
-            if lacks_checks(text) or (seal is not None and not seal.has_signed(text)):
+            if warning_about_runbook(page.name, text) or (seal is not None and not seal.has_signed(text)):
                 outdated.add(page)
         return [subject for subject in self.subjects() if state_files.page_of(self.state, subject.id) in outdated] if outdated else []
 

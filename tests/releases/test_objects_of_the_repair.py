@@ -2,7 +2,7 @@
 
 import pytest
 
-from portkey_migrate.commands.session.repair import back_on_k3s, still_moving
+from portkey_migrate.commands.earlier_releases.repair import back_on_k3s, still_moving
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from tests.releases import replay
 

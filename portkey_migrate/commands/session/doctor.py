@@ -13,14 +13,12 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import IO, Any, NamedTuple, cast
 
-from portkey_migrate.commands.report.doctor import COMMAND as REPAIR
 from portkey_migrate.commands.session import notifications
 from portkey_migrate.commands.session.connections import Connections, environment
 from portkey_migrate.commands.session.end_of_k3s import is_finished
 from portkey_migrate.commands.session.other_migrations import other_migration_in
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
-from portkey_migrate.commands.session.repair import unrepaired_workloads
 from portkey_migrate.commands.session.roles import privileges_of
 from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
@@ -31,7 +29,7 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unk
 from portkey_migrate.core.model.versions import minor
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
 from portkey_migrate.core.sizes import GIB, MIB
-from portkey_migrate.core.text import count, listed, shell_line, shell_word
+from portkey_migrate.core.text import count, shell_line, shell_word
 from portkey_migrate.data.exports.repository import EXPORTS, Exports, is_supported, least_version
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of
@@ -50,7 +48,6 @@ LIMIT = 5.0  # seconds for one command or request
 _CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine
 _JOURNAL_SPACE, _SNAPSHOT_SPACE = 200 * MIB, 2048 * MIB  # a phase makes several snapshots of some hundred MiB
 _COMMAND = "command migrate"
-_MOVED = "moved apps"
 Version = tuple[int, ...]
 #: The first Helm with each option, or with charts from a registry (facts/platform-components#helm).
 _HELM_NEEDS = {
@@ -72,8 +69,10 @@ class Finding(NamedTuple):
         return str(self.result.values.get("cause", self.result.message))
 
 
-def examine(folder: Path, state: Path, options: Options) -> tuple[list[Finding], str]:
-    """What was found, and the name of the world: real, or a lab."""
+def examine(
+    folder: Path, state: Path, options: Options, of_moved_apps: Callable[[Connections, ReadOnlyJournal], list[Finding]]
+) -> tuple[list[Finding], str]:
+    """What was found, and the name of the world: real, or a lab. `of_moved_apps` is called if Talos answers."""
     plan = load_plan(folder)
     connections = _impatient(environment(replace(options, prompt=None), plan))
     journal = None
@@ -84,17 +83,8 @@ def examine(folder: Path, state: Path, options: Options) -> tuple[list[Finding],
     examination = Examination(plan, connections, state, journal)
     findings = examination.run() + examination.other_migration()
     if journal is not None and any(one.topic == "Talos API" and one.result.passes for one in findings):
-        findings += _need_for_a_repair(connections, journal)
+        findings += of_moved_apps(connections, journal)
     return findings, connections.name
-
-
-def _need_for_a_repair(connections: Connections, journal: ReadOnlyJournal) -> list[Finding]:
-    try:
-        names = unrepaired_workloads(connections.kube("target"), journal)
-    except MigrateError as error:
-        return [Finding(_MOVED, warn(f"they were not read: {error.what}", Fix(to_copy=REPAIR)))]
-    what = f"a setting that you remove from {listed(names)} can stay in effect, because an earlier release has kept the fields"
-    return [Finding(_MOVED, warn(what, Fix(to_copy=REPAIR)))] if names else []
 
 
 def beside_checks(plan: Plan, connections: Connections, state: Path, *, has_k3s: bool) -> list[Finding]:

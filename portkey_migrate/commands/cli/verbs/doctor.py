@@ -8,9 +8,9 @@ from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.doctor import Doctor
 from portkey_migrate.core.errors import MigrateError, Refused, Usage
 from portkey_migrate.journal.read import load
+lazy from portkey_migrate.commands.earlier_releases.repair import Repairs, need_for_a_repair
 lazy from portkey_migrate.commands.session import doctor
 lazy from portkey_migrate.commands.session.prompts import Prompter
-lazy from portkey_migrate.commands.session.repair import Repairs
 
 
 @click.command("doctor", cls=run_command.Verb, busy="Trying each connection")
@@ -29,7 +29,7 @@ def command(shared: run_command.SharedOptions, *, repair: bool) -> int:
     """
     if repair:
         return _repair(shared)
-    findings, world = doctor.examine(shared.plan_folder, shared.state_folder, shared.options())
+    findings, world = doctor.examine(shared.plan_folder, shared.state_folder, shared.options(), need_for_a_repair)
     page = Doctor(findings, world, is_finished=_is_finished(shared.state_folder))
     printing.result(page, shared.output)
     return Refused.exit if page.problems else 0

@@ -39,8 +39,8 @@ if TYPE_CHECKING:
 REPOSITORY = "the repository for exports"
 OTHER_PASSPHRASE = "the passphrase in the settings does not open the copies of the journal"  # noqa: S105 (a message)
 NEW_PASSPHRASE = "migrate state backup --new-passphrase"  # noqa: S105 (a command)
-#: The topics of warnings. Only earlier releases have shown the first.
-_NO_KEY, _NOT_COPIED, _OTHER_PASSPHRASE = "copies-have-no-key", "journal-is-not-copied", "passphrase-differs"
+#: The topics of warnings.
+_NOT_COPIED, _OTHER_PASSPHRASE = "journal-is-not-copied", "passphrase-differs"
 _FILE = "journal-{}.tar.gz"  # in the folder of the credentials
 _JOURNAL = f"{archive.STATE}/{file.NAME}"
 _PAUSE = 300.0  # seconds for which a place that has failed is left out, so that its time-out does not delay each step
@@ -85,7 +85,6 @@ class JournalCopies:
             if self._key is None:
                 self._key, said = create_key(self.connections, chosen_passphrase(self.connections, "", ask))
                 self.say({"event": "note", "text": said})
-            self.journal.close_warning("", _NO_KEY)
             return self._key
 
     def confirm_passphrase(self) -> None:

@@ -15,17 +15,19 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject, Repair
 from portkey_migrate.apps.gitops.platforms import clusters_of
-from portkey_migrate.commands.report.doctor import COMMAND, Findings, Place, Setting
+from portkey_migrate.commands.earlier_releases.repair_screen import COMMAND, Findings, Place, Setting
 from portkey_migrate.commands.session.connections import environment
+from portkey_migrate.commands.session.doctor import Finding
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.cluster.managed_fields import OUR_MANAGER, our_fields
 from portkey_migrate.core.cluster.names import ARGOCD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoReply, Refused, SendError, SendRefused, Unreachable, WrongCluster
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Observation, Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import warn
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.volumes.host_path_fence import fence_host_paths
 from portkey_migrate.inspection.assignment.objects import Object
@@ -43,6 +45,7 @@ if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
     from portkey_migrate.systems.kube.catalog import Kind
 
+_MOVED = "moved apps"
 _AS_ADMINISTRATOR = Hint(f"{COMMAND} --kubeconfig FILE", "with the kubeconfig of an administrator")
 #: No deployer applies these.
 _NOT_READ = PASSING | {"Pod", "ReplicaSet", "Node"}
@@ -89,7 +92,16 @@ def back_on_k3s(journal: ReadOnlyJournal) -> set[str]:
     return {name for name in _objects_of(returned, journal) - in_use if ObjectKey.parse(name).kind in _CHANGED_ON_K3S}
 
 
-def unrepaired_workloads(kube: Kube, journal: ReadOnlyJournal) -> list[str]:
+def need_for_a_repair(connections: Connections, journal: ReadOnlyJournal) -> list[Finding]:
+    try:
+        names = _unrepaired_workloads(connections.kube("target"), journal)
+    except MigrateError as error:
+        return [Finding(_MOVED, warn(f"they were not read: {error.what}", Fix(to_copy=COMMAND)))]
+    what = f"a setting that you remove from {listed(names)} can stay in effect, because an earlier release has kept the fields"
+    return [Finding(_MOVED, warn(what, Fix(to_copy=COMMAND)))] if names else []
+
+
+def _unrepaired_workloads(kube: Kube, journal: ReadOnlyJournal) -> list[str]:
     """The names of the workloads on Talos that show the need for a repair."""
     found = (ManagedObject(kind, manifest) for kind in BUILT_IN for manifest in kube.list(kind)[0])
     copies = [ObjectKey.of(one.manifest) for one in found if one.is_whole_copy and not one.follows_its_release and not _is_ours(one.manifest)]

@@ -4,7 +4,7 @@
       Usage                          2   a wrong argument, or a question without a terminal to ask on
         PlanInvalid                  2   errors in phases/, with file, line and column
         NoPlan, NoKubeconfig         2
-      Refused                        3   a check failed, a window is closed, or a task has no commands
+      Refused                        3   a check failed, or a window is closed
         NoMethod, WrongCluster, NoTarget, OutsideWindow, UnfinishedMove, NoCopy, Blocked
           NotServed                  a cluster has no API for a kind
       Locked                         5   another operator holds the lock
@@ -297,7 +297,7 @@ class JournalUnwritable(Unreachable):
     code = "PKM-1002"
 
 
-# PKM-1101 is reserved: earlier releases list it. A rehearsal that finds a problem exits with 11, and raises no error.
+# PKM-1101 is reserved. A rehearsal that finds a problem exits with 11, and raises no error.
 
 
 class Interrupted(MigrateError):

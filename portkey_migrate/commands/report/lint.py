@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line
-from portkey_migrate.core.text import count, listed
+from portkey_migrate.core.text import count
 
 
 class Faults(NamedTuple):
@@ -13,7 +13,6 @@ class Faults(NamedTuple):
     plan: str
     subjects: int
     warnings: Sequence[str]
-    tasks_without_commands: Sequence[str]
     products: str
     untried_versions: Sequence[str] = ()  # no warnings: an operator cannot mend them
     notes: Sequence[str] = ()
@@ -28,24 +27,20 @@ class Faults(NamedTuple):
             "subjects": self.subjects,
             "faults": [],
             "warnings": list(self.warnings),
-            "tasks_without_commands": list(self.tasks_without_commands),
             "products": self.products,
             "untried_versions": list(self.untried_versions),
             "notes": list(self.notes),
         }
 
-    def findings(self, *, wide: bool) -> list[Block]:
+    def findings(self) -> list[Block]:
         out: list[Block] = [Line(warning, prefix="! ") for warning in self.warnings]
-        if self.tasks_without_commands:
-            names = listed(list(self.tasks_without_commands), len(self.tasks_without_commands) if wide else 4)
-            out.append(Line(f"these tasks need `run` and `done` before their turn: {names}", prefix="· "))
         if self.untried_versions:
             names = ", ".join(self.untried_versions)
             out.append(Line(f"newer than any version that `migrate` was tested with: {names}", prefix="· "))
         return [*out, *(Line(note, prefix="· ") for note in self.notes)]
 
     def blocks(self, *, wide: bool) -> list[Block]:
-        out = self.findings(wide=wide)
+        out = self.findings()
         warnings = f", {count(len(self.warnings), 'warning')}" if self.warnings else ""
         out.append(Line(f"plan {self.plan}: {count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ "))
         return [*out, Command("migrate plan", "shows the order of the work")]

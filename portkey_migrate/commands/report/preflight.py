@@ -170,7 +170,7 @@ class Preflight(NamedTuple):
     def blocks(self, *, wide: bool) -> list[Block]:
         """For the whole plan, the page fits on one screen."""
         of_doctor = sorted(self.doctor.findings if self.doctor else (), key=lambda finding: finding.result.passes)
-        of_lint = self.lint.findings(wide=wide) if self.lint else []
+        of_lint = self.lint.findings() if self.lint else []
         everything = _Shown(self._rows(wide=wide), of_doctor, of_lint, self._accepted_lines())
         if wide or "/" in self.subject:
             return self._page(everything, wide=wide)

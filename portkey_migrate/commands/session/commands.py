@@ -228,7 +228,7 @@ class Commands(System):
             fix = f"Add `{requests[0]}: null` to `overrides` of the task, then run: migrate rollback task {run.task}"
             raise CommandFailed(1, f"helm was not started, because Talos would request an IP address that K3s uses. {fix}", connection_failed=False)
         for path, name in helm.load_balancer_classes(values).items():
-            if is_class_of_a_vpn(name) and installation.overrides.get(path, name) is None:  # as earlier releases have written it
+            if is_class_of_a_vpn(name) and installation.overrides.get(path, name) is None:
                 what = f"without the load balancer class {name}, Talos would expose a private Service to your network"
                 fix = f"Delete `{path}: null` from `overrides` of {installation.release}, then run: migrate rollback task {run.task}"
                 raise CommandFailed(1, f"helm was not started, because {what}. {fix}", connection_failed=False)

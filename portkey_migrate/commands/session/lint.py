@@ -5,7 +5,7 @@ from pathlib import Path
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.lint import Faults
-from portkey_migrate.core.model import Plan, aliases, products
+from portkey_migrate.core.model import Plan, products
 from portkey_migrate.core.model.known_products import newer_than_has_run
 from portkey_migrate.core.model.tasks import method_text
 from portkey_migrate.core.plan import rules
@@ -22,9 +22,8 @@ def warnings(plan: Plan, state: Path) -> list[PlanWarning]:
 
 
 def page(plan: Plan, found: Sequence[PlanWarning]) -> Faults:
-    without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
     versions = _untried_versions(plan)
-    return Faults(plan.name, len(plan.subjects()), [*map(str, found)], without_commands, products(plan.platforms), versions, [*rules.notes(plan)])
+    return Faults(plan.name, len(plan.subjects()), [*map(str, found)], products(plan.platforms), versions, [*rules.notes(plan)])
 
 
 def _untried_versions(plan: Plan) -> list[str]:

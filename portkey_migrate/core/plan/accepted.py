@@ -1,4 +1,4 @@
-"""Collects all that a plan accepts as lines of `accept-losses`. The older keys are read only here, and keep their meaning."""
+"""Collects all that a plan accepts as lines of `accept-losses`. The keys of single apps, nodes and phases are read only here."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -22,10 +22,7 @@ def with_acceptances(plan: Plan, migration: MigrationFile, apps: AppsFile, phase
 
 
 def _of_migration(migration: MigrationFile) -> Iterator[Acceptance]:
-    for line in map(Acceptance.parse, migration.accept_losses or ()):
-        yield line
-        if line.name == "own-connection" and not line.object and migration.all_at_once is not None:  # 0.3.0 had one name for both
-            yield replace(line, name="evening-names")
+    yield from map(Acceptance.parse, migration.accept_losses or ())
     for name, node in migration.nodes.items():
         yield from (Acceptance(f"node/{name}", "waiting", prefix, is_prefix=True) for prefix in node.accept_waiting)
         yield from (Acceptance(f"node/{name}", "restart", app) for app in node.restart_any_time)

@@ -10,6 +10,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
+from portkey_migrate.core.earlier_releases import plans as earlier
 from portkey_migrate.core.errors import NoPlan, PlanInvalid
 from portkey_migrate.core.model import (
     EXPORTED,
@@ -25,7 +26,6 @@ from portkey_migrate.core.model import (
     Plan,
     Selector,
     Task,
-    aliases,
     value_at,
 )
 from portkey_migrate.core.model.boards import BOARDS
@@ -113,7 +113,7 @@ class _Loader:
             self.faults.append(Fault(f"phases/{path.name}", 1, 1, "", what))
         migration_document = self._read(home.shared_file(phases, "migration"))
         apps_document = self._read(home.shared_file(phases, "apps"))
-        phase_documents = [(path.stem, self._read(path)) for path in home.phase_files(phases)]
+        phase_documents = [(path.stem, self._read_phase(path)) for path in home.phase_files(phases)]
         if not phase_documents:
             self.faults.append(Fault("phases/", 1, 1, "", "contains no phase; create one, for example 1-name.yaml"))
         numbers: dict[int, str] = {}
@@ -181,7 +181,8 @@ class _Loader:
             },
             pod_files_left_behind=tuple(entry.rstrip("/") for entry in migration.leave_behind.pod_files),
         )
-        return with_acceptances(plan, migration, apps, {name: file for name, _, file in files if file is not None})
+        plan = with_acceptances(plan, migration, apps, {name: file for name, _, file in files if file is not None})
+        return earlier.with_todays_acceptances(plan)
 
     def _with_strategy(self, node: Node, apps: Collection[str]) -> Node:
         """If everything moves at once, K3s ends only after all apps were stopped and exported."""
@@ -206,6 +207,10 @@ class _Loader:
             return replace(made, value=with_stand_ins(made.value))
         self.faults += made.faults
         return made
+
+    def _read_phase(self, path: Path) -> Document:
+        written = self._read(path)
+        return replace(written, value=earlier.todays_phase(path.stem, written.value))
 
     def _check_migration(self, file: MigrationFile | None, doc: Document) -> None:
         """This version must know each product and message. A machine must be recognizable: by its VM, or by its MAC address."""
@@ -293,10 +298,8 @@ class _Loader:
             rows.append(tuple(filter(None, items)))
             if not row and isinstance(doc.value["do"][n], list):
                 self.faults.append(doc.fault(("do", n), "empty list; add an item or remove the list"))
-        done_when = tuple(aliases.CHECKS.get(check, check) for check in file.done_when)
-        for n, check in enumerate(done_when):
-            if check not in aliases.CHECKS_THAT_ARE_TASKS:  # refused when the phase closes
-                self._check(check, doc, ("done-when", n))
+        for n, check in enumerate(file.done_when):
+            self._check(check, doc, ("done-when", n))
         for rule in file.accept:
             if rule not in (*rules.RULES, ORDER_WORKS):
                 self.faults.append(doc.fault(("accept", rule, KEY), f"unknown warning{did_you_mean(rule, rules.RULES)}", repr(rule)))
@@ -305,7 +308,7 @@ class _Loader:
             goal=file.goal,
             items=tuple(row for row in rows if row),
             needs=order.read_needs(f"phase/{name}", file.needs, doc, (), self.faults),
-            done_when=done_when,
+            done_when=tuple(file.done_when),
             soak=file.soak,
             where=f"{doc.file}:1",
         )
@@ -319,7 +322,7 @@ class _Loader:
             self.faults.append(doc.fault(loc, f"should have exactly one of the keys {', '.join(kinds)}", " and ".join(given) or "none"))
             return None
         kind, name = given[0], getattr(entry, given[0])
-        for key in (*_TASK_KEYS, *aliases.ITEM_KEYS, "needs", "component"):
+        for key in (*_TASK_KEYS, "needs", "component"):
             if getattr(entry, key) and kind != "task":
                 self.faults.append(doc.fault((*loc, key, KEY), _why_not_here(key, kind), repr(key)))
         if kind != "task" and name not in order.known[kind]:
@@ -354,25 +357,23 @@ class _Loader:
         return name is not None and plan_names.is_left(components, name)
 
     def _task(self, name: str, entry: ItemEntry, doc: Document, loc: Loc, order: Order) -> None:
-        kind, text = aliases.TASKS.get(name, name), ""
-        entry, spelled = self._without_aliases(entry, doc, loc)
+        kind, text = name, ""
         given = [key for key in _TASK_KEYS if getattr(entry, key) is not None]
         if alone := next((key for key in given if key in _METHOD_BY_KEY), ""):
             kind = _METHOD_BY_KEY[alone]
             text = entry.ask or ""
-            others = [spelled.get(key, key) for key in given if key != alone]
-            self.faults += [doc.fault((*loc, key, KEY), f"a task cannot have both {alone} and {key}", repr(key)) for key in others]
+            self.faults += [doc.fault((*loc, key, KEY), f"a task cannot have both {alone} and {key}", repr(key)) for key in given if key != alone]
         elif entry.run is None and {"undo", "timeout", "overrides"}.intersection(given):
             self.faults += [doc.fault((*loc, key, KEY), "needs `run`", repr(key)) for key in given if key != "done"]
         elif entry.run is not None and entry.done is None:
             self.faults.append(doc.fault((*loc, "run", KEY), "needs `done`, a check or a command that decides whether it was successful"))
-        elif entry.run is None and isinstance(entry.done, str) and entry.done in aliases.CHECKS_THAT_ARE_TASKS:
-            kind = entry.done
+        elif entry.run is None and (built_in := earlier.built_in_task(name, entry.done)):
+            kind = built_in
         elif given:
             kind, text = ("check", entry.done) if entry.run is None and isinstance(entry.done, str) else ("run", "")
             if isinstance(entry.done, str):
-                self._check(entry.done, doc, (*loc, spelled.get("done", "done")))
-        elif kind not in self.names.tasks and name not in aliases.TASKS_WITHOUT_COMMANDS:
+                self._check(entry.done, doc, (*loc, "done"))
+        elif kind not in self.names.tasks:
             close = did_you_mean(name, sorted(self.names.tasks))
             self.faults.append(doc.fault((*loc, "task"), f"unknown task{close} (your own tasks need ask, run or done)", repr(name)))
         needs = order.read_needs(f"task/{name}", entry.needs, doc, loc, self.faults)
@@ -397,21 +398,9 @@ class _Loader:
             return None
         return Destination(entry.app, "source" if entry.cluster == "k3s" else "target", entry.to, tuple(dict.fromkeys(entry.claims)))
 
-    def _without_aliases(self, entry: ItemEntry, doc: Document, loc: Loc) -> tuple[ItemEntry, dict[str, str]]:
-        """The item with today's keys and today's name of its check, and how each replaced key is spelled in the file."""
-        spelled = {}
-        for alias, key in aliases.ITEM_KEYS.items():
-            if getattr(entry, alias) is not None and getattr(entry, key) is not None:
-                self.faults.append(doc.fault((*loc, alias, KEY), f"is an alias of {key}; remove one of them", repr(alias)))
-            elif getattr(entry, alias) is not None:
-                entry, spelled[key] = entry.model_copy(update={key: getattr(entry, alias)}), alias
-        if isinstance(entry.done, str) and entry.done in aliases.CHECKS:
-            entry = entry.model_copy(update={"done": aliases.CHECKS[entry.done]})
-        return entry, spelled
-
     def _check(self, name: str, doc: Document, loc: Loc) -> None:
         """Adds a fault if no check has this name."""
-        if name in aliases.CHECKS_THAT_ARE_TASKS:
+        if name in self.names.tasks and name not in self.names.checks:
             self.faults.append(doc.fault(loc, f"is a task; list it under `do` as `task: {name}`", repr(name)))
         elif name not in self.names.checks:
             self.faults.append(doc.fault(loc, f"unknown check{did_you_mean(name, sorted(self.names.checks))}", repr(name)))

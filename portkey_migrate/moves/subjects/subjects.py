@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import NoMethod, UnknownName, Usage
 from portkey_migrate.core.migration import Ahead, Migration, PlannedCall
-from portkey_migrate.core.model import App, Entry, Inventory, Node, Plan, Ref, Task, aliases
+from portkey_migrate.core.model import App, Entry, Inventory, Node, Plan, Ref, Task
 from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import NOWHERE
@@ -107,10 +107,6 @@ class Subjects:
                 f"{subject.id} was begun with method {subject.method!r}, which this version does not know",
                 why=f"portkey-migrate {version} began it, and only that method can continue{'' if can_return else ' or roll back'}",
                 hint=f"migrate {'rollback' if can_return else 'history'} {subject.id}",
-            )
-        if built is None and subject.method in aliases.TASKS_WITHOUT_COMMANDS:
-            raise NoMethod(
-                f"{subject.id} has no commands", why=f"{self.plan.tasks[subject.name].where}: give it `run` and `done`", hint="migrate lint"
             )
         if built is None:
             raise NoMethod(f"{subject.id} has no steps{f' (method {subject.method})' if subject.method else ''}", hint="migrate plan")

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import partial
 
-from portkey_migrate.core.errors import Blocked, NoMethod, Refused
-from portkey_migrate.core.model import Phase, aliases
+from portkey_migrate.core.errors import Blocked, Refused
+from portkey_migrate.core.model import Phase
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
 from portkey_migrate.moves.state_machines.phase import PENDING, SOAKING
@@ -41,8 +41,6 @@ class AdvancePhase(Model):
                 self.keep_refusal(partial(self._run_done_when, id_))
 
     def _run_done_when(self, id_: str) -> None:
-        if id_ in aliases.CHECKS_THAT_ARE_TASKS:
-            raise NoMethod(f"{self.phase.id}: {id_} is a task", why=f"move it from `done-when` to `do`, as `task: {id_}`", hint="migrate plan")
         result = registry.check_by_id(id_).run(self.subjects.phase_context(self.phase.id).refresh())
         if not result.passes:
             raise Blocked(f"{self.phase.id}: {id_}: {result.message}", why=result.fix, hint="migrate advance", check=id_, result=result)

@@ -153,7 +153,7 @@ def pages(builders: Mapping[str, Callable[[], Any]], text: str) -> list[Page]:
         _planned(text),
         _rehearsal(text),
         PlanOverview(*append_to_texts(("plan", (("1", "a goal", "open"),), stops), text)),
-        Faults(*append_to_texts(["plan", 3, ["a warning", "another"], ["node/x"], "argocd"], text)),
+        Faults(*append_to_texts(["plan", 3, ["a warning", "another"], "argocd"], text)),
         OutcomePage(*append_to_texts(["advance", "app/a", "prepared", 0, ["app/a is prepared"]], text)),
         RollbackRunbooks(f"app/a{text}", ((f"app-a{text}.md", "# A page\n\n1. x\n"),)),
         RollbackDryRun(RollbackRunbooks("app/a", ()), notes=[f"Secret {text}"], checked=[f"app/a{text}"], not_checked=[f"task/b{text}"]),

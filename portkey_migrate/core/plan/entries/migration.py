@@ -273,7 +273,7 @@ class MigrationFile(Entry):
     connection_wait: Annotated[Duration, AfterValidator(_connection_wait)] = Field(
         DEFAULT_WAIT, description="How long a new connection through a relay waits for an app that is down or busy: 1s to 10m. Default: 30s."
     )
-    edition: int = Field(1, ge=1, description="Has no effect. Plans that `migrate init` of 0.5.0 or earlier wrote have it.")
+    edition: int = Field(1, ge=1, description="Has no effect.")
     accept_losses: list[AcceptedLoss] | None = Field(
         None,
         description="The losses and risks that may not block a move, as refusals print them. A line without an object covers all objects.",

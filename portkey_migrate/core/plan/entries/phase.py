@@ -48,7 +48,6 @@ class ItemEntry(Entry):
     ask: Text | None = Field(None, description="Makes the task a question that the operator has to confirm.")
     run: Commands | None = Field(None, description="Your own command as a list of words, or a list of such commands.")
     done: Done | None = Field(None, description="When the task is done: the name of a check, or a command that exits with 0 then.")
-    seen: Choice | None = Field(None, description="An alias of `done` with the name of a check.", json_schema_extra={"deprecated": True})
     timeout: Duration | None = Field(None, description="Limit for the commands in `run`, and again for `done` after them. Default: 10m.")
     undo: Commands | None = Field(None, description="Command for a rollback. Without it, a rollback leaves in place what `run` has installed.")
     component: Name | None = Field(None, description="The task is part of the plan only if `components` in migration.yaml carries this one.")

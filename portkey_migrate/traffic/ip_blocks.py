@@ -50,7 +50,7 @@ def read_cuts(context: Context) -> list[Cut]:
         return []
     carried = [policy for policy in policies if assignment.places[ObjectKey.of(policy)].apps]
     on_talos = enforcement_on_talos(context)
-    return [*_Comparison(context, Scope.of_app(inventory_of(context)), carried, on_talos).cuts()] if on_talos and on_talos.program else []
+    return [*_Comparison(context, Scope.of_app(inventory_of(context)), carried, on_talos).cuts()] if on_talos.program else []
 
 
 def read_cuts_by_the_platform(context: Context, copied: Sequence[Object], on_talos: Enforcement) -> list[Cut]:
@@ -170,8 +170,7 @@ def admit(context: Context, cuts: Sequence[Cut]) -> Iterator[Fix]:
     for rule, peer in additions:
         yield from _add_peer(context, rule, peer)
     if any(cut.needs_match_mode for cut in cuts):
-        on_talos = enforcement_on_talos(context)
-        modes = "[nodes, pods]" if on_talos and on_talos.matches("pods") else "nodes"
+        modes = "[nodes, pods]" if enforcement_on_talos(context).matches("pods") else "nodes"
         yield FileEdit(f"give the Cilium chart this value{', and restart its Pods' if context.can_ask_talos else ''}", f"{MATCH_MODE}: {modes}")
 
 

@@ -8,7 +8,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Ref
-from portkey_migrate.core.model.results import CheckResult, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -49,8 +49,6 @@ def _policies_of_the_app(context: Context) -> CheckResult:
     if not (own or of_stand_ins or of_callers or cuts):
         return ok("the app has no NetworkPolicy", value=0, threshold=0, cluster="target")
     on_talos = enforcement_on_talos(context)
-    if on_talos is None:
-        return unknown("`migrate` may not list the DaemonSets of Talos", "apply the roles that `migrate roles` prints", cluster="target")
     if not on_talos.program:
         return _without_enforcement(context, own, of_stand_ins)
     results = [_cut_off(context, cuts, context.subject)] if cuts else []
@@ -76,8 +74,6 @@ def platform_policies_fit_talos(context: Context) -> CheckResult:
     if not copied:
         return ok("the platform has no NetworkPolicy", cluster="source")
     on_talos = enforcement_on_talos(context)
-    if on_talos is None:
-        return unknown("`migrate` may not list the DaemonSets of Talos", "apply the roles that `migrate roles` prints", cluster="target")
     results: list[CheckResult] = []
     if on_talos.program and (cuts := read_cuts_by_the_platform(context, copied, on_talos)):
         results.append(_cut_off(context, cuts, _PLATFORM))

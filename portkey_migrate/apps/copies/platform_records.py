@@ -1,34 +1,25 @@
 """Which cluster has changed an object since a task has copied it. The journal has an HMAC of what its owner has declared on each."""
 
-import json
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from enum import Enum, auto
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
+from portkey_migrate.apps.copies.copy_record import COPY_STEP, HEALTHY, Record, declared, digest_of_declared
+from portkey_migrate.apps.earlier_releases import copy_records
 from portkey_migrate.core.cluster.conditions import healthy_conditions
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
-from portkey_migrate.core.model import flatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import object_if_served
 from portkey_migrate.inspection.objects import writers
-from portkey_migrate.inspection.objects.address_requests import requests_of
-from portkey_migrate.inspection.objects.object_rules import cleaned, comparable
-from portkey_migrate.systems.kube import kube_of, ownership
+from portkey_migrate.systems.kube import ownership
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 
-#: Values of the result of a step: the first three fields of a `Record`, and its conditions.
+#: A value of the result of a step: the first three fields of a `Record`.
 _DECLARED = "declared"
-_HEALTHY = "healthy"
-#: The value in which earlier releases have recorded an HMAC of all fields on each cluster.
-_CONTENT = "content"
-#: The kind of the step that copies an object of the platform.
-COPY_STEP = "platform-object"
-#: The kinds of the steps that have recorded nothing in the first releases.
-_SEEDING_STEPS = ("seed-secret", "seed-object", "seed-config-map")
 #: The API server refuses to change what these declare.
 _FIXED = ("StorageClass", "PriorityClass", "CSIDriver", "IngressClass", CLAIM, "PersistentVolume")
 
@@ -37,17 +28,6 @@ class Drift(Enum):
     NONE = auto()  # also if only Talos has changed it, or if it is no copy
     OUTDATED = auto()  # only K3s has changed it, and the copy can be replaced
     CONFLICT = auto()  # they differ, and only the operator can decide
-
-
-class Record(NamedTuple):
-    """An original and its copy, when a task has last written the copy."""
-
-    source: str
-    target: str
-    version: str  # the `resourceVersion` on K3s
-    healthy: Sequence[str] = ()  # the conditions that held on K3s
-    step: str = COPY_STEP  # the kind of the step that has written it
-    is_of_all_fields: bool = False  # from an earlier release: the HMACs are of all fields outside `metadata` and `status`, or empty
 
 
 class Records(NamedTuple):
@@ -72,11 +52,11 @@ def read_records(context: Context) -> Records:
         if ref.system == "source":
             changed.add(key)
         elif _DECLARED in values:
-            copies[key] = Record(*values[_DECLARED])._replace(healthy=values.get(_HEALTHY, ()), step=step)
+            source, target, version = values[_DECLARED]
+            copies[key] = Record(source, target, version, values.get(HEALTHY, ()), step)
             unreturned.update([key] if step == COPY_STEP else [])
-        elif _CONTENT in values or (row.done_at is not None and step in _SEEDING_STEPS and key.kind != "CustomResourceDefinition"):
-            content = values.get(_CONTENT, {"source": "", "target": ""})  # without a record, a CRD would differ by the defaults of Talos
-            copies[key] = Record(content["source"], content["target"], "", values.get(_HEALTHY, ()), step, is_of_all_fields=True)
+        elif (record := copy_records.record_in(row)) is not None:
+            copies[key] = record
         elif row.done_at is not None and row.change.ref.kind == ownership.KIND:
             unreturned.discard(key)
         elif row.change.call == "create" and step == COPY_STEP:
@@ -85,20 +65,22 @@ def read_records(context: Context) -> Records:
 
 
 def record_of(key: ObjectKey, original: Object, copy: Object, context: Context) -> Record:
-    return Record(_digest(key, original, context), _digest(key, copy, context), str(original["metadata"].get("resourceVersion", "")))
+    return Record(
+        digest_of_declared(key, original, context), digest_of_declared(key, copy, context), str(original["metadata"].get("resourceVersion", ""))
+    )
 
 
 def with_record(result: CheckResult, key: ObjectKey, original: Object, copy: Object, context: Context) -> CheckResult:
     """The result of a step that has just written a copy."""
     record = record_of(key, original, copy, context)
-    return result.changed(values={_DECLARED: [record.source, record.target, record.version], _HEALTHY: healthy_conditions(original)})
+    return result.changed(values={_DECLARED: [record.source, record.target, record.version], HEALTHY: healthy_conditions(original)})
 
 
 def drift_of_copy(key: ObjectKey, records: Records, context: Context, *, with_renewals: bool = False) -> Drift:
     """A deleted copy is not made again: an upgrade on Talos can have removed it. `with_renewals`: a renewed certificate is a change too."""
     then = records.copies.get(key)
     original = _original(key, context) if then is not None and key not in records.changed_on_k3s else None
-    if then is None or original is None or has_recorded_content(key, "source", original, then, context):
+    if then is None or original is None or then.has_content(key, "source", original, context):
         return Drift.NONE
     if _follows_a_controller(key, original) and not (with_renewals or _keeps_its_values(original, context)):
         return Drift.NONE
@@ -106,24 +88,18 @@ def drift_of_copy(key: ObjectKey, records: Records, context: Context, *, with_re
 
 
 def _drift_after_a_change(key: ObjectKey, then: Record, original: Object, context: Context) -> Drift:
-    """The labels do not count if a controller writes them, or if an earlier release may have left them out."""
+    """The labels do not count if a controller writes them."""
     try:
         copy = object_if_served(context, key.ref("target"))
     except Unreachable as error:
         if error.status != HTTPStatus.FORBIDDEN:
             raise
         return Drift.OUTDATED  # its remedy needs an administrator, who can tell more
-    ignored = ("metadata.",) if then.is_of_all_fields or _follows_a_controller(key, original) else ()
+    ignored = ("metadata.",) if _follows_a_controller(key, original) else then.ignored
     if copy is None or all(path.startswith(ignored) for path in _differences(key, original, copy)):
         return Drift.NONE
     can_be_replaced = not is_fixed(key, copy) and not (key.kind == "Secret" and writers.writer_of(original) in writers.FROM_OTHER_OBJECTS)
-    return Drift.OUTDATED if can_be_replaced and has_recorded_content(key, "target", copy, then, context) else Drift.CONFLICT
-
-
-def has_recorded_content(key: ObjectKey, side: str, manifest: Object, then: Record, context: Context) -> bool:
-    """Whether the original or the copy is unchanged since a record."""
-    digest = kube_of(context, side).digest(*key, ()) if then.is_of_all_fields else _digest(key, manifest, context)
-    return digest == (then.source if side == "source" else then.target)
+    return Drift.OUTDATED if can_be_replaced and then.has_content(key, "target", copy, context) else Drift.CONFLICT
 
 
 def is_fixed(key: ObjectKey, copy: Object) -> bool:
@@ -139,9 +115,9 @@ def lacking_fields(key: ObjectKey, context: Context) -> list[str]:
     own = object_if_served(context, key.ref("target"))
     if original is None or own is None or _follows_a_controller(key, original):
         return []
-    on_talos = _declared(key, own)
+    on_talos = declared(key, own)
     ignored = ("metadata.", *(["rules"] if "aggregationRule" in original else []))
-    return sorted(path for path, value in _declared(key, original).items() if not (path.startswith(ignored) or _has(on_talos.get(path), value)))
+    return sorted(path for path, value in declared(key, original).items() if not (path.startswith(ignored) or _has(on_talos.get(path), value)))
 
 
 def _has(found: Any, wanted: Any) -> bool:
@@ -158,8 +134,8 @@ def differing_fields(key: ObjectKey, context: Context) -> list[str]:
 
 
 def _differences(key: ObjectKey, original: Object, copy: Object) -> list[str]:
-    on_k3s = _declared(key, original)
-    on_talos = _declared(key, copy)
+    on_k3s = declared(key, original)
+    on_talos = declared(key, copy)
     return sorted(path for path in {*on_k3s, *on_talos} if on_k3s.get(path) != on_talos.get(path))
 
 
@@ -182,19 +158,3 @@ def _keeps_its_values(secret: Object, context: Context) -> bool:
     """Whether the Secret of a controller is a CA of cert-manager, or has values that External Secrets has generated once."""
     is_own_authority = IS_AUTHORITY in secret and writers.writer_of(secret) is writers.CERT_MANAGER
     return is_own_authority or writers.values_of(secret, context) is writers.Values.KEPT
-
-
-def _digest(key: ObjectKey, manifest: Object, context: Context) -> str:
-    return kube_of(context, "target").mac(json.dumps(_declared(key, manifest), sort_keys=True))
-
-
-def _declared(key: ObjectKey, manifest: Object) -> dict[str, Any]:
-    requests = requests_of(manifest, moves_at_once=False)
-    content = comparable(key.kind, cleaned(key.kind, manifest))
-    return _without_authorities({path: value for path, value in content.items() if path not in requests})
-
-
-def _without_authorities(content: Mapping[str, Any]) -> dict[str, Any]:
-    """The controllers of each cluster write their own CA into a webhook."""
-    webhooks = [_without_authorities(flatten(webhook)) for webhook in content.get("webhooks") or ()]
-    return {path: value for path, value in content.items() if not path.endswith("caBundle")} | ({"webhooks": webhooks} if webhooks else {})

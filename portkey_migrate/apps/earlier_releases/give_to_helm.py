@@ -6,15 +6,14 @@ from typing import Any
 from portkey_migrate.apps.copies.copying import CopyObject, StepOnTalos
 from portkey_migrate.apps.platform.charts.passwords import SeedForChart, was_restored
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.managed_fields import MANAGERS
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, value_at
 from portkey_migrate.core.model.changes import annotation_path
-from portkey_migrate.core.model.results import CheckResult, ok, warn
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing
-from portkey_migrate.systems.kube import kube_of
 
-_MANAGERS = "metadata.managedFields"
 _GIVEN = annotation_path("portkey-migrate.io/given-to-helm")
 #: Helm sets this label on each object. If no field had a manager, the next apply would give all of them to `before-first-apply`.
 _OWN_LABEL: Mapping[str, Any] = {"f:metadata": {"f:labels": {"f:app.kubernetes.io/managed-by": {}}}}
@@ -30,28 +29,24 @@ class GiveToHelm(StepOnTalos):
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
     #: A rollback deletes the object, or leaves it prepared.
     on_rollback = OnRollback.NOTHING
-    verbs = ("get",)  # without `patch` it warns
     sharing = Sharing.IN_TURNS
     retry = Retry.IN_PARTS  # another app with this object can have written its own key meanwhile
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         """The server rewrites the list of managers, so an annotation shows that it was sent."""
-        if observed.object is None:
-            return None
-        is_allowed = kube_of(context, "target").can_i(verb="patch", kind=self.object_kind, namespace=self.namespace)["allowed"]
-        return {_GIVEN: context.key} if is_allowed else {}
+        return None if observed.object is None else {_GIVEN: context.key}
 
     def sent_only(self, context: Context) -> Fields:
         copy = context.get(self.ref(context)).object or {}
-        others = [entry for entry in value_at(copy, _MANAGERS) or [] if entry.get("manager") not in ("helm", "portkey-migrate")]
+        others = [entry for entry in value_at(copy, MANAGERS) or [] if entry.get("manager") not in ("helm", "portkey-migrate")]
         # After an upgrade on Talos, Helm's own entry there is the newer one.
         of_helm = _entries_of_helm(copy) or _entries_of_helm(self._on_k3s(context))
         label = {"manager": "helm", "operation": "Apply", "apiVersion": copy.get("apiVersion"), "fieldsType": "FieldsV1", "fieldsV1": _OWN_LABEL}
-        return {_MANAGERS: [*(of_helm or [label]), *others]}
+        return {MANAGERS: [*(of_helm or [label]), *others]}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after == {}:
-            return warn(f"the first `helm upgrade` on Talos needs --force-conflicts: `migrate` may not patch {self.object_kind} {self.object}")
+            return ok("it keeps its managers")
         return ok("Helm manages its fields" if change.after else "it is not on Talos")
 
     def _on_k3s(self, context: Context) -> Mapping[str, Any]:
@@ -66,7 +61,7 @@ class GiveToHelm(StepOnTalos):
 
 
 def _entries_of_helm(manifest: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
-    return [entry for entry in value_at(manifest, _MANAGERS) or [] if entry.get("manager") == "helm"]
+    return [entry for entry in value_at(manifest, MANAGERS) or [] if entry.get("manager") == "helm"]
 
 
 class GiveDefinitionToHelm(GiveToHelm):

@@ -15,7 +15,7 @@ from portkey_migrate.apps.gitops.repository import NO_CHECKOUT, Checkout
 from portkey_migrate.apps.objects.choice import changing_class, copy_objects, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.apps.platform.installed import installed_releases, planned_profiles, profiles_of
-from portkey_migrate.apps.platform.temporary_values import lasting_tasks, talos_has_monitors
+from portkey_migrate.apps.platform.temporary_values import lasting_tasks
 from portkey_migrate.apps.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, NotServed
@@ -182,7 +182,7 @@ def folder_request(context: Context, kinds: Sequence[str], *, is_live: bool = Fa
 
 
 def tasks_for_git(tasks: Iterable[Task], context: Context) -> list[Task]:
-    return lasting_tasks(with_copies(tasks, context), has_monitors=talos_has_monitors(context))
+    return lasting_tasks(with_copies(tasks, context))
 
 
 def is_installed_by_the_plan(origin: ObjectKey, context: Context) -> bool:

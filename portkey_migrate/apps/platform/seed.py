@@ -44,10 +44,7 @@ _SOPS_KEYS = (".agekey", ".asc")
 
 
 class _CopySelected(CopyOfTask):
-    """Copies an object that a task selects. A repetition does not bring back a copy that the owner has deleted.
-
-    It is sent again as it was recorded. The change that an earlier release has recorded for a Secret has HMACs, which `Retry.RENEWED` would send.
-    """
+    """Copies an object that a task selects. A repetition does not bring back a copy that the owner has deleted."""
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         """They include the list from which `find` selects."""

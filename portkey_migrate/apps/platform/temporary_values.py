@@ -7,7 +7,7 @@ from dataclasses import replace
 from portkey_migrate.apps.platform.installation import RunCommands
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Recipe
 from portkey_migrate.core.model import Task, flatten
@@ -22,8 +22,6 @@ from portkey_migrate.systems.kube.helm_values import read_values
 REMOVE_ZERO_REPLICAS = "remove-zero-replicas"
 _REAL_CASE = "test_managed_by_git.py::test_git_manages_what_it_managed_before"
 _ZERO_REPLICAS = re.compile(r"--set[ =](\S*replicas)=0")
-#: Releases up to 0.3.0 wrote such an override if Talos had no Prometheus operator yet.
-_MONITOR_OFF = re.compile(r"(?i)--set-json \S*((service|pod)monitors?|prometheusrules?)\.?(enabled|create)=false")
 _TIMEOUT = 1200.0  # seconds, as for the installation
 
 
@@ -32,20 +30,9 @@ def zero_replicas(installation: helm.Installation) -> list[str]:
     return [found[1] for option in installation.options if (found := _ZERO_REPLICAS.fullmatch(" ".join(option)))]
 
 
-def lasting_tasks(tasks: Iterable[Task], *, has_monitors: bool) -> list[Task]:
-    """The tasks as they would be without the migration. `has_monitors`: Talos has the definitions of the Prometheus operator."""
-    patterns = [_ZERO_REPLICAS, *([_MONITOR_OFF] if has_monitors else [])]
-    return [replace(task, commands=replace(task.commands, run=tuple(_without(patterns, words) for words in task.commands.run))) for task in tasks]
-
-
-def talos_has_monitors(context: Context) -> bool:
-    if not context.has_target or not any(_without([_MONITOR_OFF], words) != words for words in _commands(context)):
-        return False
-    try:
-        kube_of(context, "target").kind("ServiceMonitor.monitoring.coreos.com")
-    except NotServed:
-        return False
-    return True
+def lasting_tasks(tasks: Iterable[Task]) -> list[Task]:
+    """The tasks as they would be without the migration."""
+    return [replace(task, commands=replace(task.commands, run=tuple(map(_with_replicas, task.commands.run)))) for task in tasks]
 
 
 def _commands(context: Context) -> Iterator[Words]:
@@ -53,10 +40,10 @@ def _commands(context: Context) -> Iterator[Words]:
         yield from task.commands.run
 
 
-def _without(patterns: Iterable[re.Pattern[str]], words: Words) -> Words:
+def _with_replicas(words: Words) -> Words:
     if (installation := helm.installation(words)) is None:
         return words
-    kept = tuple(option for option in installation.options if not any(pattern.fullmatch(" ".join(option)) for pattern in patterns))
+    kept = tuple(option for option in installation.options if not _ZERO_REPLICAS.fullmatch(" ".join(option)))
     return words if kept == installation.options else replace(installation, options=kept).words
 
 
@@ -102,7 +89,7 @@ def installed_apps_are_committed(context: Context) -> CheckResult:
 
 def _forward(task: Task, _inventory: None) -> Recipe:
     stopping = _stopping(words for _, commands in task.runs for words in commands)
-    run = tuple(_without([_ZERO_REPLICAS], replace(installation, verb="upgrade").words) for installation in stopping)
+    run = tuple(_with_replicas(replace(installation, verb="upgrade").words) for installation in stopping)
     return {"done": [Check("installed-apps-are-committed"), RunCommands(task.name, run, "no-release-has-zero-replicas", (), _TIMEOUT)]}
 
 

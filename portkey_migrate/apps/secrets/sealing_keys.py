@@ -15,14 +15,13 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.platform_parts import product_of_image
-from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.objects.writers import SEALING_KEY
 
 _USUAL_CONTROLLER = Ref("target", "Deployment", "kube-system", "sealed-secrets-controller")
 
 
 def sealing_keys(context: Context, side: str) -> list[Object]:
-    return [secret for secret in readable(context, side, "Secret") or () if SEALING_KEY in ObjectMeta(secret).labels]
+    return [secret for secret in context.list(side, "Secret") if SEALING_KEY in ObjectMeta(secret).labels]
 
 
 def controller_on_talos(context: Context) -> Ref | None:

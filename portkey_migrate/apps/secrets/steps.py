@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import ClassVar
 
 from portkey_migrate.apps.copies.copying import replacing
-from portkey_migrate.apps.copies.platform_records import Drift, drift_of_copy, has_recorded_content, read_records, with_record
+from portkey_migrate.apps.copies.platform_records import Drift, drift_of_copy, read_records, with_record
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, identifying_fields
@@ -115,7 +115,7 @@ class KeepValues(StepOnSecret):
         if writers.values_of(original, context) is not Values.KEPT or observed.object.get("immutable"):
             return {}
         then = read_records(context).copies.get(self.key) if context.task is not None else None
-        has_changed = then is not None and then.step == self.kind and not has_recorded_content(self.key, "target", observed.object, then, context)
+        has_changed = then is not None and then.step == self.kind and not then.has_content(self.key, "target", observed.object, context)
         return {} if has_changed else {MARK_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:

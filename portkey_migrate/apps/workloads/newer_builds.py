@@ -69,7 +69,7 @@ def _builds_of(member: Member, context: Context, side: Side) -> Iterator[NewerBu
     """Init containers count too, because they often convert the data."""
     key = ObjectKey(member.kind, member.namespace, member.name)
     recorded = _before_the_move(context, DIGESTS).get(str(key), {})
-    compared = context.results.get("images-are-equal")  # it also has CronJobs, and the moves of earlier releases
+    compared = context.results.get("images-are-equal")  # it also has CronJobs
     references = {*recorded.values(), *(str(compared.values.get("value")).split(", ") if compared else ())}
     ran = set(filter(_DIGEST.fullmatch, references))
     # For a workload without a Pod, that check has the tag. Nobody knows which build K3s has for it.

@@ -27,26 +27,25 @@ class Enforcement(NamedTuple):
 
 def enforcement_on_k3s(context: Context) -> Enforcement:
     """K3s has a controller of its own, unless an option turns it off."""
-    if (running := _running(context, "source")) and running.program:
+    if (running := _running(context, "source")).program:
         return running
     switches = (options_of(node).get("disable-network-policy", ["false"])[-1] for node in context.list("source", "Node"))
     return Enforcement("" if any(switch != "false" for switch in switches) else "K3s")
 
 
-def enforcement_on_talos(context: Context) -> Enforcement | None:
-    """None: the role of `migrate` may not list DaemonSets."""
+def enforcement_on_talos(context: Context) -> Enforcement:
     plan = context.plan
     if not context.can_ask_talos:
         return _of_tasks(plan.tasks.values(), plan) or _of_machines(plan)
     running = _running(context, "target")
-    return running if running is None or running.program else _of_tasks(context.tasks_ahead, plan) or running
+    return running if running.program else _of_tasks(context.tasks_ahead, plan) or running
 
 
-def _running(context: Context, side: str) -> Enforcement | None:
+def _running(context: Context, side: str) -> Enforcement:
     program = policy_enforcer(context, side)
     if program == CILIUM:
         return Enforcement(CILIUM, cilium_settings(context, side).get("policy-cidr-match-mode", ""))
-    return None if program is None else Enforcement(program)
+    return Enforcement(program)
 
 
 def _of_tasks(tasks: Iterable[Task], plan: Plan) -> Enforcement | None:

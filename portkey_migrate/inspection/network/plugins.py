@@ -7,7 +7,6 @@ from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.model.relays import OF_ONE_POD
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
-from portkey_migrate.inspection.network.route_addresses import readable
 
 CILIUM = "cilium"
 #: The programs that enforce NetworkPolicies, each with the names of its agent's container or image. Tetragon has an image below `cilium/` too.
@@ -28,19 +27,16 @@ UNSEEN_BY_CILIUM = (
 )
 
 
-def policy_enforcer(context: Context, side: str) -> str | None:
-    """The program that enforces NetworkPolicies. "": no known one runs. None: the role of `migrate` may not list DaemonSets."""
-    daemon_sets = readable(context, side, "DaemonSet")
-    if daemon_sets is None:
-        return None
+def policy_enforcer(context: Context, side: str) -> str:
+    """The program that enforces NetworkPolicies. "": no known one runs."""
     names: set[str] = set()
-    for found in daemon_sets:
+    for found in context.list(side, "DaemonSet"):
         names.update(*((program.name, program.short_image) for program in running_programs(pod_spec("DaemonSet", found))))
     return next((enforcer for enforcer, agents in ENFORCERS.items() if names.intersection(agents)), "")
 
 
 def cilium_settings(context: Context, side: str) -> Mapping[str, str]:
-    maps = (found for found in readable(context, side, "ConfigMap") or () if ObjectMeta(found).name == "cilium-config")
+    maps = (found for found in context.list(side, "ConfigMap") if ObjectMeta(found).name == "cilium-config")
     return next((found.get("data") or {} for found in maps), {})
 
 
@@ -50,4 +46,4 @@ def delays_labels(context: Context, side: str) -> bool:
 
 
 def may_have_cilium(context: Context, side: str) -> bool:
-    return policy_enforcer(context, side) in (CILIUM, None)
+    return policy_enforcer(context, side) == CILIUM

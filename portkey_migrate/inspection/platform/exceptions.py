@@ -51,7 +51,7 @@ class Exceptions:
 
     def reason_for(self, key: ObjectKey) -> str:
         """Why an object stays on K3s; "" if it can be copied. `migrate init` adds the reasons for which it needs the whole plan."""
-        # Earlier releases have listed NetworkPolicies in `not-copied` by themselves, so such a line is not the owner's word.
+        # Only `leave-behind` gives up a NetworkPolicy (docs/guides/platform.md).
         of_the_plan = "" if key.kind == "NetworkPolicy" else self._terms.not_copied.get(key.as_in_plans, "")
         return next((reason for applies, reason in self._table if applies(key)), of_the_plan)
 

@@ -1,9 +1,7 @@
 """What is known about the provisioner of a StorageClass: from the table of products, or from the CSIDrivers of its cluster."""
 
 from collections.abc import Callable
-from http import HTTPStatus
 
-from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.core.model.known_products import of_driver
 
@@ -19,9 +17,4 @@ def is_csi_driver(provisioner: str, side: str, read: Callable[[Ref], Observation
     if not provisioner or "/" in provisioner or creates_directories(provisioner):
         return False
     product, _ = of_driver(provisioner)
-    try:
-        return product is not None or read(Ref(side, "CSIDriver", "", provisioner)).object is not None
-    except Unreachable as error:
-        if error.status != HTTPStatus.FORBIDDEN:  # that permission is optional
-            raise
-        return False
+    return product is not None or read(Ref(side, "CSIDriver", "", provisioner)).object is not None

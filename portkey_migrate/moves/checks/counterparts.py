@@ -7,6 +7,7 @@ from difflib import SequenceMatcher
 from functools import cached_property
 
 from portkey_migrate.apps.gitops.absent_deployers import reason_against_deployer
+from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.known_products import products_of_kind
@@ -22,7 +23,7 @@ from portkey_migrate.inspection.platform.one_cluster import has_kind_of_one_clus
 #: Their controllers make them for one revision, one run or one volume. PVCs have checks of their own.
 _PASSING = ("Pod", "ReplicaSet", "Job", "EndpointSlice", "ResourceClaim", CLAIM, "PersistentVolume")
 #: Without these, a Secret of Talos works until it expires or changes.
-_RENEWING = ("Certificate", writers.EXTERNAL_SECRET)
+RENEWING_KINDS = ("Certificate", "Issuer.cert-manager.io", CLUSTER_ISSUER, writers.EXTERNAL_SECRET, "SecretStore.external-secrets.io", SECRET_STORE)
 
 
 class Counterparts:
@@ -56,7 +57,7 @@ class Counterparts:
     def _is_expected_of_its_owner(self, key: ObjectKey) -> bool:
         """An operator also makes custom resources for single runs, such as backups. What its owner needs shows in the health of that one."""
         owner = self._assignment.index.owners[key]
-        is_lasting = key.kind in _RENEWING or not (is_custom(key) or key.kind in _PASSING)
+        is_lasting = key.kind in RENEWING_KINDS or not (is_custom(key) or key.kind in _PASSING)
         has_own_name = "generateName" not in self._assignment.objects[key]["metadata"]
         return is_lasting and has_own_name and owner.kind not in _PASSING and not is_state(owner, self._assignment) and self.has_same_owner(key)
 

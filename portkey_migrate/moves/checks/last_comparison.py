@@ -6,7 +6,6 @@ from dataclasses import replace
 from portkey_migrate.apps.copies.platform_records import read_records
 from portkey_migrate.apps.copies.platform_repetition import AS_ADMINISTRATOR, how_to_repeat
 from portkey_migrate.apps.objects.health import subject_of_the_platform
-from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE
 from portkey_migrate.apps.platform.copy.checks import names_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
@@ -29,8 +28,6 @@ from portkey_migrate.inspection.platform.shared_deployers import objects_of
 from portkey_migrate.moves.checks.counterparts import Counterparts
 from portkey_migrate.moves.checks.other_values import other_values
 
-#: Without these, a Secret of Talos works until it expires or changes.
-RENEWING_KINDS = ("Certificate", "Issuer.cert-manager.io", CLUSTER_ISSUER, "SecretStore.external-secrets.io", SECRET_STORE)
 _SHOWN = 8
 
 

@@ -42,8 +42,8 @@ def _require(context: Context, permissions: Iterable[Permission], command: str) 
                 denied += not_granted(context, of_side)
     if denied:
         result = block(f"missing permissions: {'; '.join(by_kind(denied))}", APPLY_ROLES)
-        hints = (Hint("migrate roles"), Hint(command, "after that fix"))
-        raise Blocked(f"{permissions_suffice.id}: {result.message}", why=result.fix, hint=hints, check=permissions_suffice.id, result=result)
+        hint = Hint(command, "after that fix")
+        raise Blocked(f"{permissions_suffice.id}: {result.message}", why=result.fix, hint=hint, check=permissions_suffice.id, result=result)
 
 
 def _calls_of_row(row: NewRow | Row, context: Context) -> list[PlannedCall]:

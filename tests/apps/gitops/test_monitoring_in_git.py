@@ -34,21 +34,16 @@ from tests.support.vaultwarden import clusters
 __all__ = ["clusters"]
 
 ZERO = ("--set", "alertmanager.alertmanagerSpec.replicas=0")
-MONITOR_OFF = {"prometheus.servicemonitor.enabled": False}
 ALERTS = {"group": "monitoring.coreos.com", "kind": "Alertmanager", "namespace": "certs", "name": "main"}
-
-
-def lasting(tasks):
-    return lasting_tasks(tasks, has_monitors=True)
 
 
 def argo_cd_folder(*home, **request):
     return build(FolderRequest(proposed(home), ClusterObjects.from_manifests(()), PlatformNames(), **request))
 
 
-@pytest.mark.parametrize(("has_monitors", "overrides"), [(True, {"crds.enabled": False}), (False, {**MONITOR_OFF, "crds.enabled": False})])
-def test_monitor_that_an_earlier_plan_has_turned_off_is_on_again_if_talos_has_its_kind(has_monitors, overrides):
-    (task,) = lasting_tasks(argocd.installing({**MONITOR_OFF, "crds.enabled": False}, *ZERO), has_monitors=has_monitors)
+def test_git_gets_the_overrides_of_a_task_without_its_0_replicas():
+    overrides = {"prometheus.servicemonitor.enabled": False, "crds.enabled": False}
+    (task,) = lasting_tasks(argocd.installing(overrides, *ZERO))
     (installation,) = helm.installations(task.commands.run)
     assert (installation.overrides, installation.values_of("--set")) == (overrides, [])
 
@@ -72,7 +67,7 @@ def monitoring_by_argo_cd(*, is_waiting=False):
     (name,) = proposed(home).apps
     policies = {"Application/argocd/certs": {"prune": True}}
     waiting = {name} if is_waiting else ()
-    return argo_cd_folder(*home, installed={name}, waiting=waiting, tasks=lasting(argocd.installing(MONITOR_OFF, *ZERO)), policies=policies)
+    return argo_cd_folder(*home, installed={name}, waiting=waiting, tasks=lasting_tasks(argocd.installing({}, *ZERO)), policies=policies)
 
 
 def test_argo_cd_takes_the_monitoring_over_with_its_sync_and_without_overrides():
@@ -92,7 +87,7 @@ def monitoring_by_flux(*, is_waiting=False, on_talos=()):
     repository = manifest("GitRepository/flux-system/home", {"url": "https://git.example/home"})
     home = [helm_release, operator, alerts, repository, kustomization("monitoring", "./monitoring", [helm_release], suspend=True)]
     names = set(proposed(home).apps)
-    tasks = lasting([flux.installing("stack", *ZERO)])
+    tasks = lasting_tasks([flux.installing("stack", *ZERO)])
     return flux.folder_of(home, on_talos, installed=names, waiting=names if is_waiting else (), tasks=tasks)
 
 

@@ -9,7 +9,7 @@ from portkey_migrate.apps.earlier_releases.give_to_helm import GiveToHelm
 from portkey_migrate.apps.workloads.images import PinImages, PinImagesAgain
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import App, Change, Member, Observation
+from portkey_migrate.core.model import App, Member, Observation
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA
 from portkey_migrate.moves.recipes import stop_and_start
 from tests.support.inventories import make_image, make_inventory
@@ -20,10 +20,8 @@ GIVE = GiveToHelm("Deployment", "shop", "shop")
 OF_HELM = {"manager": "helm", "operation": "Apply"}
 
 
-def cluster(manifest, pods=(), *, allowed=True):
-    return SimpleNamespace(
-        read=lambda _: Observation(manifest), list=lambda kind, _: (pods if kind == "Pod" else (), ""), can_i=lambda *_, **__: {"allowed": allowed}
-    )
+def cluster(manifest, pods=()):
+    return SimpleNamespace(read=lambda _: Observation(manifest), list=lambda kind, _: (pods if kind == "Pod" else (), ""))
 
 
 def context_of(source, target):
@@ -37,7 +35,7 @@ def managed_by(*entries):
 @pytest.mark.parametrize("fence", [BY_POLICY, BY_QUOTA])
 def test_fence_of_talos_is_closed_before_a_workload_arrives(fence):
     inventory = make_inventory("shop", make_image("shop", "image"))
-    inventory = replace(inventory, objects=("Deployment/shop/shop",), own_name="shop", fences={"target": fence})
+    inventory = replace(inventory, objects=("Deployment/shop/shop",), own_name="shop", fences={"source": BY_POLICY, "target": fence})
     names = [item.name for item in stop_and_start.forward(App("shop", "handover", (), 60.0, 0.0), inventory)["prepared"]]
     assert names.index("fence-on:target/shop") < names.index("object:target/Deployment/shop/shop")
 
@@ -82,9 +80,3 @@ def test_helm_takes_the_place_of_migrate_among_the_managers():
 def test_list_of_managers_is_never_empty():
     (entries,) = GIVE.sent_only(context_of(cluster(None), cluster(managed_by({"manager": "portkey-migrate"})))).values()
     assert [entry["manager"] for entry in entries] == ["helm"]
-
-
-def test_without_the_permission_the_move_names_the_option_of_helm():
-    context = context_of(cluster(None), cluster(managed_by(), allowed=False))
-    assert GIVE.desired(Observation(managed_by()), context) == {}
-    assert "--force-conflicts" in GIVE.verify(Change(GIVE.ref(context), {}, {}), context).message

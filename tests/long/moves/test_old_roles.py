@@ -65,7 +65,7 @@ def assert_serves(owner, side):
 def test_move_and_rollback_are_refused_while_the_app_serves(owner):
     assert_old_role_is_refused(owner, MOVE)
     owner.expect(0, MOVE)
-    assert_old_role_is_refused(owner, ROLLBACK, f"{ROLLBACK} --dry-run")
+    assert_old_role_is_refused(owner, ROLLBACK)
     owner.expect(0, ROLLBACK)
     assert_serves(owner, K3S)
 

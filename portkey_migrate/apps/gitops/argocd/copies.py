@@ -26,12 +26,12 @@ from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import OnRollback, Retry
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.inspection.platform.exceptions import ARGOCD_SECRET
 from portkey_migrate.inspection.platform.fates import Fates
 from portkey_migrate.inspection.platform.planned_copy import has_copy_task, read_fates
 from portkey_migrate.inspection.platform.shared_deployers import recorded_policies
 
 COPY_APPLICATIONS = "copy-applications"
-_SECRET_TYPE = "argocd.argoproj.io/secret-type"  # noqa: S105 - the name of a label
 
 
 class CopyToArgoCd(StepOnTalos):
@@ -58,7 +58,7 @@ class CopyToArgoCd(StepOnTalos):
         original = context.get(self._original).object or {}
         content = copy_of(self._original, context)
         if self.object_kind != "Application":
-            label = f"metadata.labels.{escape_key(_SECRET_TYPE)}"
+            label = f"metadata.labels.{escape_key(ARGOCD_SECRET)}"
             return {**content, label: value_at(original, label)}
         spec = {"syncPolicy": value_at(original, "spec.syncPolicy") or {}, **ignoring_addresses(original, _fates(context))}
         spec["syncPolicy"] = {field: value for field, value in spec["syncPolicy"].items() if field != "automated"}
@@ -124,7 +124,7 @@ def credentials_of_repositories(on_talos: ClusterObjects) -> list[ObjectKey]:
 
 
 def _is_for_a_repository(secret: Object) -> bool:
-    return ObjectMeta(secret).labels.get(_SECRET_TYPE) in ("repository", "repo-creds")
+    return ObjectMeta(secret).labels.get(ARGOCD_SECRET) in ("repository", "repo-creds")
 
 
 def return_to_argo_cd(key: ObjectKey) -> ReturnFields:

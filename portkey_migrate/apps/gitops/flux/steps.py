@@ -124,7 +124,7 @@ class ResumeFlux(_FluxStep):
 
     kind = "resume-flux"
     timeout = 180.0
-    required_checks = ("gitops-keeps-the-claims",)  # a commit that an earlier release has begun lacks this check among its rows
+    required_checks = ("gitops-keeps-the-claims",)  # Git can change while a commit is interrupted
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return self._change({} if self.waits_for(context) else {SUSPEND: None}, observed, context)

@@ -11,7 +11,7 @@ lazy from portkey_migrate.core.cluster.context import Context
 lazy from portkey_migrate.core.model import App
 lazy from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
 lazy from portkey_migrate.moves.checks import permissions
-lazy from portkey_migrate.moves.checks.last_comparison import RENEWING_KINDS
+lazy from portkey_migrate.moves.checks.counterparts import RENEWING_KINDS
 lazy from portkey_migrate.moves.subjects.subjects import Subjects
 lazy from portkey_migrate.systems.ceph import capabilities
 lazy from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, with_journal_copy, with_lease

@@ -1,0 +1,36 @@
+"""What releases up to 0.5.0 have recorded of an object that a task has copied."""
+
+from typing import override
+
+from portkey_migrate.apps.copies.copy_record import HEALTHY, Record
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.journal.rows import Row
+from portkey_migrate.systems.kube import kube_of
+
+_CONTENT = "content"
+#: The kinds of the steps that have recorded nothing in the first releases.
+_SEEDING_STEPS = ("seed-secret", "seed-object", "seed-config-map")
+
+
+class _RecordOfAllFields(Record):
+    """Its HMACs are of all fields outside `metadata` and `status`, or empty. The copy can lack labels of its original."""
+
+    ignored = ("metadata.",)
+
+    @override
+    def has_content(self, key: ObjectKey, side: str, manifest: Object, context: Context) -> bool:
+        return kube_of(context, side).digest(*key, ()) == self.digest_on(side)
+
+
+def record_in(row: Row) -> Record | None:
+    """A CRD without HMACs gets no record, because it would differ by the defaults of Talos."""
+    step = row.item["step"]["kind"]
+    values = row.result.values if row.result is not None else {}
+    if _CONTENT in values:
+        return _RecordOfAllFields(values[_CONTENT]["source"], values[_CONTENT]["target"], "", values.get(HEALTHY, ()), step)
+    is_definition = row.change is not None and row.change.ref.kind == "CustomResourceDefinition"
+    if row.done_at is not None and step in _SEEDING_STEPS and not is_definition:
+        return _RecordOfAllFields("", "", "", values.get(HEALTHY, ()), step)
+    return None

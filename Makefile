@@ -5,8 +5,7 @@
 #   AREA=NAME      runs only the tests on clusters in these folders of tests/e2e/areas.
 #   RELEASE=1      adds the tests on clusters that run only for a release.
 #   SKIP_PASSED=HEAD  leaves out what has passed on the present package. With an earlier commit: on any package since then.
-#   ARGS           has the arguments for rehearsals, migration and crash.
-#   PYTEST_ARGS    has those for the other suites, and for `test`.
+#   PYTEST_ARGS    has further arguments for pytest, also in `test`: PYTEST_ARGS="-k relocation"
 
 LAB_SUITES := slow moves rehearsals migration crash mutation volumes
 E2E_SUITES := clusters conformance services
@@ -20,10 +19,14 @@ BIN := .venv/bin
 READY := .venv/.ready
 # The lab and the tests start many processes. Without .pyc files each one would compile the package again.
 unexport PYTHONDONTWRITEBYTECODE
+# It shortens a test of the suite crash, which must not be recorded as a pass.
+unexport POINT
 PYTEST_ARGS ?=
 PYTEST := $(BIN)/python -m pytest --numprocesses auto
 # tests/slow.txt divides the tests into two parts. No test uses the global random generator, which pytest-randomly would seed three times for each.
 PYTEST_PART := $(PYTEST) --dist worksteal --randomly-dont-reset-seed -p tests.slow
+# For suites that begin with their longest tests, so that none of these starts when the other processors have nothing left to do.
+PYTEST_IN_ORDER := $(PYTEST) --dist load --maxschedchunk 1 -p no:randomly
 
 # For the recipe of a suite: tests/e2e/passes.json records its passes.
 RECORDED = -p tests.passes.plugin --suite=$(@:suite-%=%)
@@ -117,15 +120,15 @@ suite-moves: $(READY)
 
 # Each app moves 50 times, each time with other latencies and faults.
 suite-rehearsals: $(READY)
-	@$(BIN)/python -m tests.long.seed_suite $(ARGS)
+	@$(PYTEST) $(RECORDED) --dist worksteal tests/long/rehearsals $(PYTEST_ARGS)
 
 # The whole plan runs: each machine becomes a Talos node, and can come back.
 suite-migration: $(READY)
-	@$(BIN)/python -m tests.long.migration_suite $(ARGS)
+	@$(PYTEST_IN_ORDER) $(RECORDED) tests/long/migration $(PYTEST_ARGS)
 
 # The tool is killed at each point, and meets each rollback, each scenario and each delayed duplicate.
 suite-crash: $(READY)
-	@$(BIN)/python -m tests.long.crash_suite $(ARGS)
+	@$(PYTEST_IN_ORDER) $(RECORDED) tests/long/crash $(PYTEST_ARGS)
 
 # Faults are put into the tool, and the lab has to detect each of them.
 suite-mutation: $(READY)

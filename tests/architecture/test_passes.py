@@ -102,8 +102,8 @@ def test_name_is_the_same_in_each_checkout():
     assert name_of(f"test_a.py::test_b[{record.REPOSITORY}/tests/plan.yaml]") == "test_a.py::test_b[tests/plan.yaml]"
 
 
-@pytest.mark.parametrize(("suite", "name"), [("crash", "app/a --fault late@all"), ("mutation", "app/a --fault late")])
-def test_only_a_test_of_pytest_has_a_group_after_its_at_sign(monkeypatch, suite, name):
-    listing = proved.subprocess.CompletedProcess((), 0, stdout="app/a --fault late@all\n")
-    monkeypatch.setattr(proved.subprocess, "run", lambda *_, **__: listing)
-    assert proved.names_in(suite) == [name]
+@pytest.mark.parametrize(
+    ("nodeid", "name"), [("test_a.py::test_b[late@all]", "test_a.py::test_b[late@all]"), ("test_a.py::test_b@group", "test_a.py::test_b")]
+)
+def test_name_has_no_group_of_xdist(nodeid, name):
+    assert name_of(nodeid) == name

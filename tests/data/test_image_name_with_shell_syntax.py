@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.commands.rehearsal import processes, run
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
-from tests.long import crash_suite
+from tests.long.crash.scenarios import checks_by_scenario, refusal_errors
 
 pytestmark = pytest.mark.world("fork")
 HOME = Path(__file__).parents[2]
@@ -27,4 +27,4 @@ def test_preflight_reports_the_name_of_the_image(tmp_path: Path) -> None:
 def test_advance_refuses_to_move_the_app(tmp_path: Path) -> None:
     """Nothing is changed, and the source continues to serve."""
     result = rehearse(SUBJECT, home=HOME, folder=tmp_path, scenario=SCENARIO)
-    assert crash_suite.refusal_errors(result, crash_suite.checks_by_scenario("handover")[SCENARIO], tmp_path / "state", SUBJECT) == []
+    assert refusal_errors(result, checks_by_scenario("handover")[SCENARIO], tmp_path / "state", SUBJECT) == []

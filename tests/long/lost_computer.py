@@ -14,7 +14,6 @@ from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehe
 from portkey_migrate.commands.rehearsal.sampling import Sample
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.cluster.names import MARK
-from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal.encryption import CopyKey, repository_password
@@ -59,20 +58,16 @@ def passphrase_option(folder: Path) -> tuple[str, str]:
     return "--passphrase-from", f"file:{folder / 'passphrase'}"
 
 
-def lose_everywhere(way: str, seed: int, home: Path, scratch: Path, sample: Sample) -> tuple[int, list[str]]:
-    """The number of crash points, and what went wrong. `way`: one of `WAYS`, with `:NUMBER` or `:FIRST-LAST` for some of the points."""
-    way, _, chosen = way.partition(":")
-    if way not in WAYS or not re.fullmatch(r"([0-9]+(-[0-9]+)?)?", chosen):
-        raise Usage(f"--lose-computer needs {' or '.join(WAYS)}, which :NUMBER or :FIRST-LAST can follow")
-    request = RehearsalRequest(WAYS[way][0], seed, WAYS[way][1])
+def lose_everywhere(way: str, home: Path, scratch: Path, sample: Sample, point: str = "") -> tuple[int, list[str]]:
+    """The number of crash points, and what went wrong. `way`: one of `WAYS`. `point`: the number of the only one to try."""
+    request = RehearsalRequest(WAYS[way][0], 1, WAYS[way][1])
     home = _plan_with_copy(scratch / "home") if way == "copy" else home
     points = _record(request, home, scratch)
-    if chosen:
-        first, _, last = chosen.partition("-")
-        points = [(n, what) for n, what in points if int(first) <= n <= int(last or first)]
-    points = sample.choose(points, SAMPLED_POINTS, f"lost {way}", kind=lambda point: "secrets" in point[1])
+    if point:
+        points = [(n, what) for n, what in points if n == int(point)]
+    points = sample.choose(points, SAMPLED_POINTS, f"lost {way}", kind=lambda one: "secrets" in one[1])
     errors = [
-        f"crash point {way}:{n} ({what}), {ending}: {error}"
+        f"POINT={n} ({what}), {ending}: {error}"
         for n, what in points
         for ending in ENDINGS
         if (error := next(_restore_and_end(request, home, scratch, scratch / "points" / f"{n:04d}", ending), ""))

@@ -12,31 +12,30 @@ from concurrent.futures import ThreadPoolExecutor
 from tests.passes.plugin import name_of
 from tests.passes.record import REPOSITORY, id_of, present_tree, read, trees_since
 
-_COLLECT = ("pytest", "--collect-only", "--quiet", "-p", "no:randomly")
-#: The module and the arguments that list the tests of each suite.
+#: The arguments with which pytest finds the tests of each suite.
 SUITES = {
-    "slow": (*_COLLECT, "-p", "tests.slow", "--part=slow"),
-    "moves": (*_COLLECT, "tests/long/moves"),
-    "rehearsals": ("tests.long.seed_suite",),
-    "migration": ("tests.long.migration_suite",),
-    "crash": ("tests.long.crash_suite",),
-    "mutation": (*_COLLECT, "tests/long/mutation"),
-    "volumes": (*_COLLECT, "tests/long/large_volume"),
-    "clusters": (*_COLLECT, "tests/e2e/areas"),
-    "clusters/kube-proxy": (*_COLLECT, "tests/e2e/areas/trials/test_trials.py", "-k", "policies_have_no_effect"),
-    "conformance": (*_COLLECT, "tests/servers/conformance"),
-    "services": (*_COLLECT, "tests/servers/browser", "tests/servers/services"),
+    "slow": ("-p", "tests.slow", "--part=slow"),
+    "moves": ("tests/long/moves",),
+    "rehearsals": ("tests/long/rehearsals",),
+    "migration": ("tests/long/migration",),
+    "crash": ("tests/long/crash",),
+    "mutation": ("tests/long/mutation",),
+    "volumes": ("tests/long/large_volume",),
+    "clusters": ("tests/e2e/areas",),
+    "clusters/kube-proxy": ("tests/e2e/areas/trials/test_trials.py", "-k", "policies_have_no_effect"),
+    "conformance": ("tests/servers/conformance",),
+    "services": ("tests/servers/browser", "tests/servers/services"),
 }
 
 
 def names_in(suite):
-    variables = {"SAMPLE": "", "SKIP_PASSED": "", "RELEASE": "1", "LIST_CASES": "1"}
-    command = [sys.executable, "-m", *SUITES[suite]]
+    variables = {"SAMPLE": "", "SKIP_PASSED": "", "RELEASE": "1"}
+    command = [sys.executable, "-m", "pytest", "--collect-only", "--quiet", "-p", "no:randomly", *SUITES[suite]]
     listed = subprocess.run(command, cwd=REPOSITORY, env=os.environ | variables, capture_output=True, text=True, check=False)
     if listed.returncode:
         sys.exit(f"The tests of the suite {suite} cannot be listed:\n{listed.stdout[-2000:]}{listed.stderr[-2000:]}")
     lines = listed.stdout.partition("\n\n")[0].splitlines()
-    return [*map(name_of, lines)] if "pytest" in command else lines  # an `@` in the name of a case is no group of xdist
+    return [*map(name_of, lines)]
 
 
 def row(suite, names, passes, commits):

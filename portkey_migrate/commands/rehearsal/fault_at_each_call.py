@@ -13,6 +13,7 @@ from portkey_migrate.commands.rehearsal import run, subjects
 from portkey_migrate.commands.rehearsal.crash_points import Tally, continued, settled_copy, unexpected_differences, without_faults
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.lab.faults import FAULTS
 from portkey_migrate.lab.world import Simulation
 
@@ -45,9 +46,10 @@ def rehearse(request: RehearsalRequest, home: Path, scratch: Path, sample: Sampl
         tally.points += 1
         tally.recovered += not reasons
         if reasons:
-            arguments = f"{request.subject} --seed {request.seed} --world {request.world} --fault {kind}@{n}"
-            arguments += f" --rollback-at {request.rollback_at}" if request.rollback_at else ""
-            tally.add_failure(f"{kind}@{n}", "; ".join(reasons), f'make test-lab SUITE=crash ARGS="{arguments}"')
+            calls = n if len(variants) == 1 else "all"  # `--fault KIND@N` tries only one variant
+            command = f"migrate rehearse {arguments(request.subject)} --seed {request.seed} --world {request.world} --fault {kind}@{calls}"
+            command += f" --rollback-at {request.rollback_at}" if request.rollback_at else ""
+            tally.add_failure(f"{kind}@{n}", "; ".join(reasons), command)
     return tally.document(document, request.options, start)
 
 

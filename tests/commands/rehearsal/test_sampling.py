@@ -3,10 +3,9 @@
 import pytest
 
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
-from tests.long import crash_suite
+from tests.long.crash import cases
 from tests.support.samples import sample_from_environment
 
-METHODS = {"app/vaultwarden": "handover", "app/speedtest": "stateless"}
 NUMBERS = range(100)
 
 
@@ -35,12 +34,12 @@ def test_sample_contains_each_kind(seed: str) -> None:
     assert {n % 2 for n in selected if n != 42} == {0, 1}
 
 
-def test_sample_of_the_crash_tests_contains_each_kind_of_trial() -> None:
-    """For both apps: kills, delayed duplicates, a rollback and scenarios."""
-    selected, all_trials = crash_suite.trials(METHODS, Sample("any")), crash_suite.trials(METHODS, EVERYTHING)
-    assert {(trial.subject, trial.option) for trial in selected} == {(trial.subject, trial.option) for trial in all_trials}
-    assert {str(trial) for trial in selected} < {str(trial) for trial in all_trials}
-    assert len(selected) == 14
+@pytest.mark.parametrize(("cases_in", "size"), [(cases.rollbacks, 2), (cases.scenarios, 8)])
+def test_sample_of_the_crash_tests_has_cases_of_both_apps(cases_in, size):
+    selected = cases_in(Sample("any"))
+    assert {app for app, _ in selected} == set(cases.APPS)
+    assert set(selected) < set(cases_in(EVERYTHING))
+    assert len(selected) == size
 
 
 def test_sample_is_chosen_with_an_environment_variable(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,7 +12,7 @@ from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import registry
-from tests.long import crash_suite
+from tests.long.crash.scenarios import checks_by_scenario, refusal_errors
 from tests.support.lab_operator import REPO, canary, encodings, lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
@@ -100,7 +100,7 @@ def test_scenario_is_refused_by_its_check_and_shows_no_secret(name: str, tmp_pat
     document = rehearse("app/speedtest", scenario=name, home=REPO, folder=tmp_path)
     assert document["verdict"] == "blocked"
     assert name in {registry.check_by_id(id_).scenario for id_ in document["blocked_by"]}
-    assert crash_suite.refusal_errors(document, crash_suite.checks_by_scenario("stateless")[name], tmp_path / "state", "app/speedtest") == []
+    assert refusal_errors(document, checks_by_scenario("stateless")[name], tmp_path / "state", "app/speedtest") == []
     checked, leaking = leaks(tmp_path)
     assert checked > 3
     assert leaking == []

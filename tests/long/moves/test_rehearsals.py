@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import Usage
 from portkey_migrate.journal import read
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.long import seed_suite
+from tests.long.rehearsals.verdict import errors_of
 from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")
@@ -29,7 +29,7 @@ def rehearse_speedtest(home: Path, folder: Path, **options: Any) -> dict[str, An
 def test_app_without_data_moves_without_an_outage(home: Path, tmp_path: Path, seed: int) -> None:
     """The seed chooses the latencies and the faults. At least one fault affects a write."""
     document = rehearse_speedtest(home, tmp_path, seed=seed)
-    assert seed_suite.errors_of(document) == []
+    assert errors_of(document) == []
     assert document["apps"][0]["outage_seconds"] == 0
     assert any(fault["counts"] == "mutating" for fault in document["faults"])
 
@@ -38,7 +38,7 @@ def test_app_without_data_moves_without_an_outage(home: Path, tmp_path: Path, se
 def test_app_with_data_moves_without_data_loss(home: Path, tmp_path: Path, seed: int) -> None:
     """Its outage is at most three minutes, as in the plan."""
     document = rehearse("app/vaultwarden", home=home, folder=tmp_path, seed=seed)
-    assert seed_suite.errors_of(document) == []
+    assert errors_of(document) == []
     app = document["apps"][-1]
     assert (app["lost_writes"], app["double_writer_seconds"]) == (0, 0)
     assert 0 < app["outage_seconds"] <= 180

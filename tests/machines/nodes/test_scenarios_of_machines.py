@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.moves import registry
-from tests.long.migration_suite import FOUND_BY, node_scenarios, scenario_errors
+from tests.long.migration.scenarios import FOUND_BY, node_scenarios, scenario_errors
 
 FAILED_START = "power-on:104: VM 104: start failed: QEMU exited with code 1"
 LOST = "vaultwarden has lost 3 acknowledged writes"

@@ -104,7 +104,7 @@ class _Comparison:
             yield Difference(f"{listed(sorted(self.unread))} cannot be compared without the roles that `migrate roles` prints", lacks_permission=True)
 
     def _unrecorded(self, key: ObjectKey) -> Iterator[Difference]:
-        """An earlier release or the operator has moved the app, so it is unknown which side has changed."""
+        """No move has recorded the object, as for an adopted app, so it is unknown which side has changed."""
         if key.kind == IMAGE and self.record.digests and str(key) in self.now["target"]:
             yield self._image(key, ("target",))
         elif key.kind in SETTINGS and str(key) in self.now["target"] and not self._is_renewed(key):

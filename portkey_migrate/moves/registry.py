@@ -67,6 +67,7 @@ from portkey_migrate.data.copy import steps as copy_steps
 from portkey_migrate.data.databases import checks as databases_checks
 from portkey_migrate.data.databases import dumps
 from portkey_migrate.data.disks import steps as disks_steps
+from portkey_migrate.data.earlier_releases import pulls as earlier_pulls
 from portkey_migrate.data.exports import checks as exports_checks
 from portkey_migrate.data.exports import steps as exports_steps
 from portkey_migrate.data.pod_files import check as pod_files
@@ -134,7 +135,7 @@ MODULES = (
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     host_path_fence,
-    inner_folders, fresh_backups,
+    inner_folders, fresh_backups, earlier_pulls,
     definitions, retention, storage_test, writers, disks_steps, pod_files, empty_claims, copy_checks, early_start,
     relocation_checks, backup_caches, cleanup, folders, passes, relocation_placeholders, restart, switch,
     # machines

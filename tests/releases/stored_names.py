@@ -27,12 +27,14 @@ def earlier_names():
     from portkey_migrate.core.model import aliases
     from portkey_migrate.core.model.tasks import ALL_AT_ONCE
     from portkey_migrate.moves.earlier_releases.inventories import DROPPED
+    from portkey_migrate.moves.earlier_releases.steps import DROPPED_ARGUMENTS
 
     storage = {f"product {name}": [] for name in ("ceph-rbd", "local-path", "longhorn", "nfs")}
     at_once = {f"method {name}-at-once": methods.method_for(name, ALL_AT_ONCE) for name in methods.METHODS}
     strategy = {what: list(kinds.lifecycle(method.kind, method.name, ALL_AT_ONCE).states) for what, method in at_once.items()}
     todays = stored_names()
     dropped = {f"inventory {name}": [*todays[f"inventory {name}"], field] for name, field in DROPPED.items()}
+    dropped |= {f"step {kind}": [*todays[f"step {kind}"], argument] for kind, argument in DROPPED_ARGUMENTS.items()}
     return storage | strategy | dropped | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
 
 

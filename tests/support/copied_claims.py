@@ -10,13 +10,6 @@ from tests.support.inventories import make_inventory
 from tests.support.journals import EMPTY_PLAN
 
 
-class Cluster(FakeCluster):
-    allows_patches = True
-
-    def can_i(self, **_request):
-        return {"allowed": self.allows_patches}
-
-
 def manifest(kind, name, namespace="notes", metadata=None, **parts):
     return {"kind": kind, "metadata": {"name": name, "namespace": namespace, **(metadata or {})}, **parts}
 
@@ -49,8 +42,8 @@ def copy_on_talos(**metadata):
 def context_of(on_k3s, on_talos=(), gitops="flux", **settings):
     """The default class is longhorn on K3s, and local-path on Talos. `settings`: those of the volume in the plan."""
     systems = {
-        "source": Cluster([storage_class("longhorn", "driver.longhorn.io", is_default=True), *on_k3s]),
-        "target": Cluster([storage_class("local-path", is_default=True), *on_talos]),
+        "source": FakeCluster([storage_class("longhorn", "driver.longhorn.io", is_default=True), *on_k3s]),
+        "target": FakeCluster([storage_class("local-path", is_default=True), *on_talos]),
     }
     inventory = make_inventory("notes", Volume("notes", "data", "old", "1Gi", "longhorn", way="copy", **settings), backup=True)
     inventory = replace(inventory, deployed_by=("Kustomization/flux-system/notes",))

@@ -95,7 +95,6 @@ class Follow(OfCluster):
     needs_target = True
     required_checks = ("only-the-sender-takes-writes",)
     host: str = ""  # the Service that leads to the other side
-    tries_room: bool = False
 
     @property
     def copies_back(self) -> bool:
@@ -107,10 +106,10 @@ class Follow(OfCluster):
         volumes, trial = Ref(self.side, "PersistentVolume", "", ""), trial_pod(self.on(self.side))
         room = [("get", trial), ("create", trial), ("get", replace(trial, kind="PersistentVolumeClaim")), ("get", volumes)]
         room.append(("list", replace(volumes, kind="StorageClass")))
-        return [*super().possible_calls(context), *parts, *services, ("patch", volumes), *(room if self.tries_room else ())]
+        return [*super().possible_calls(context), *parts, *services, ("patch", volumes), *room]
 
     def sent_only(self, context: Context) -> Fields:
-        return {"host": self.host, "keeps_volumes": self.side == "source" or context.migration.target_has_writes(), "tries_room": self.tries_room}
+        return {"host": self.host, "keeps_volumes": self.side == "source" or context.migration.target_has_writes()}
 
     def reason_to_leave(self, context: Context) -> str:
         """A rollback that replaces an interrupted one must not empty the cluster that the first one has filled."""
@@ -215,7 +214,7 @@ def remove(inventory: AppInventory) -> list[Item]:
 
 def follow(inventory: AppInventory, side: Side) -> list[Item]:
     """While the app runs on the other side."""
-    return [Follow(side, cluster.namespace, cluster.name, relay_name(cluster.link.name), tries_room=True) for cluster in inventory.replicated]
+    return [Follow(side, cluster.namespace, cluster.name, relay_name(cluster.link.name)) for cluster in inventory.replicated]
 
 
 def check_replicas(inventory: AppInventory) -> list[Item]:

@@ -213,10 +213,9 @@ class CopyVolume(_OfPass):
         }
 
     def expected_mark(self, recorded_changes: Mapping[str, Change]) -> str:
-        """The mark that the move has left in the volume of Talos; "" if its release left none."""
+        """The mark that the move has left in the volume of Talos; "" if it has left none."""
         filled = recorded_changes.get(f"copy-{LAST}:source/{self.label}")
-        has_mark = filled is not None and ("request" in filled.sent_only or "--mark" in filled.sent_only.get("options", ()))
-        return str((filled.after or {})[MADE_BY_FIELD]) if filled is not None and has_mark else ""
+        return str(value_at(filled.sent_only, "request.mark") or "") if filled is not None else ""
 
     @property
     def pod_by_hand(self) -> str:
@@ -568,13 +567,6 @@ class EndReceiver(EndCopy):
     kind = "end-receiver"
     name_format = "end-receiver-{copy}:{sender}/{label}"
     helpers = RECEIVER
-
-
-class EndPull(EndCopy):
-    """An earlier release has deleted the Pod that pulled images. The other helpers go too, because the next pass replaces their program."""
-
-    kind = "end-pull"
-    name_format = "end-pull-{copy}:{sender}/{label}"
 
 
 def _figures(line: Mapping[str, Any]) -> Iterator[str]:

@@ -109,7 +109,6 @@ class RemoveFolder(_OfOwnVolume):
     name_format = "{kind}:{volume_of_app}"
     verbs = ("get", "patch")
     timeout = 2 * _TO_BE_REMOVED
-    follows: str = ""  # as in `OfRelocation`
     keeps: str = ""  # what the directory has, if it is only to be named
 
     @property

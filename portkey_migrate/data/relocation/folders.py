@@ -4,7 +4,7 @@ So the Pods of the copy never use the app's claim, and meet none of its namespac
 """
 
 import hashlib
-from dataclasses import field, replace
+from dataclasses import replace
 from typing import ClassVar, Literal, NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
@@ -95,7 +95,6 @@ class OfRelocation(Step):
     """A step of a relocation."""
 
     verbs: ClassVar[tuple[str, ...]] = ()  # `MakeOwnNamespace` names the calls of all
-    follows: str = field(default="", kw_only=True)  # only the rollbacks of release 0.4.0 have stored one
 
 
 class OfFolder(OfRelocation):

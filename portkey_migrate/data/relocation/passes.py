@@ -35,8 +35,7 @@ class _BetweenFolders(Step):
     within: str = ""
     receiver_namespace: str = ""
     volume: str = ""  # NAMESPACE/NAME of the app's claim
-    into: Age = "new"
-    follows: str = ""  # only the rollbacks of release 0.4.0 have stored one, and have the passes into the old folder
+    into: Age = "new"  # the rollbacks of release 0.4.0 have stored "old", which is part of the names of their rows
 
     @property
     def label(self) -> str:

@@ -47,7 +47,6 @@ class SwitchFence(LabelFence):
     """Closes or opens the fence. The label of the first of these steps is removed again by its undo."""
 
     kind = "switch-fence"
-    follows: str = ""  # as in `OfRelocation`
 
     @property
     def effect(self) -> str:

@@ -13,6 +13,9 @@ def todays_change(change: Change) -> Change:
             return replace(change, before=_as_proxmox_writes(change.before), after=_as_proxmox_writes(change.after))
         case "hosts", "Database":  # the service of K3s was not read, but taken for that of a default installation
             return replace(change, sent_only={"service": {}, **change.sent_only})
+        case "copies", "Pass" if "--mark" in change.sent_only.get("options", ()):  # a pass got options in place of a request
+            options = change.sent_only["options"]
+            return replace(change, sent_only={**change.sent_only, "request": {"mark": options[options.index("--mark") + 1]}})
     return change
 
 

@@ -34,7 +34,6 @@ from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 from portkey_migrate.machines.talos.discovery import running_control_planes
 from portkey_migrate.moves.recipes.leftovers import EMPTY_NAMESPACE, KEPT_FILES, other_contents
 from portkey_migrate.moves.recorded import stored_items
-from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.network import VIRTUAL_ADDRESS
 from portkey_migrate.traffic.earlier_releases.recipe import TEMPORARY_STEPS
 from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay
@@ -98,8 +97,7 @@ def retained_volumes(context: Context) -> dict[Ref, bool]:
     """The volumes of Talos that wait for their own reclaim policy, and whether each can get it. Without its claim, that would delete it."""
     volumes = context.list("target", "PersistentVolume") if any(app.copied or app.replicated for app in begun_apps(context)) else ()
     retained = [volume for volume in volumes if value_at(volume, OWN_POLICY)]
-    is_allowed = bool(retained) and kube_of(context, "target").can_i(verb="patch", kind="PersistentVolume")["allowed"]
-    return {Ref("target", RestorePolicy.kind, "", ObjectMeta(volume).name): is_allowed and has_its_claim(volume, context) for volume in retained}
+    return {Ref("target", RestorePolicy.kind, "", ObjectMeta(volume).name): has_its_claim(volume, context) for volume in retained}
 
 
 def restore_points(context: Context) -> list[Ref]:

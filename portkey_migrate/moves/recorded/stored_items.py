@@ -9,6 +9,7 @@ from portkey_migrate.core.model import aliases
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.core.steps import Step, decode_step
 from portkey_migrate.moves import registry
+from portkey_migrate.moves.earlier_releases.steps import todays_step
 
 _CLASSES: Mapping[str, type[Item]] = {"undo": Undo, "check": Check, "confirm": Confirm, "question": Question}
 _FIELDS = {"id": "check", "within": "timeout"}  # those that are stored under another name
@@ -77,4 +78,4 @@ def from_data(data: Mapping[str, Any]) -> Item:
 
 
 def step_from_data(data: Mapping[str, Any]) -> Step:
-    return decode_step(data, registry.STEPS)
+    return decode_step(todays_step(data), registry.STEPS)

@@ -30,7 +30,7 @@ esac
 COPY = CopyVolume("notes", "data", "target", "last")
 MEMBERS = (Member("Deployment", "web", 1, "notes"), Member("CronJob", "tidy", 0, "notes", pod_labels={"app": "notes", "task": "tidy"}))
 INVENTORY = inventory_with(*MEMBERS, volumes=(Volume("notes", "data", "pv", "1Gi", "local-path", way="copy"),))
-FILLING = Change(Ref("copies", "Pass", "notes", "data"), None, {MADE_BY_FIELD: "pm-1"}, {"request": {}})
+FILLING = Change(Ref("copies", "Pass", "notes", "data"), None, {MADE_BY_FIELD: "pm-1"}, {"request": {"mark": "pm-1"}})
 SCRIPT = Script("rollback.sh", INVENTORY, [COPY], {"copy-last:source/data": FILLING})
 KEPT_FILE = f"{KEPT}-1.tar"
 

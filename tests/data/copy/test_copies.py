@@ -19,6 +19,7 @@ from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copi
 from portkey_migrate.data.copy.copy_pods import REQUEST
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.volumes.claims import spec_of_copy
+from portkey_migrate.journal.earlier_releases.changes import todays_change
 from tests.support.accepting import accepting
 from tests.support.cluster_with_pods import APP, KEY, Cluster
 from tests.support.fake_clock import FakeClock
@@ -234,6 +235,17 @@ def test_program_of_an_earlier_release_is_replaced_before_it_is_asked_to_try_the
     home.start(replace(FIRST, copy="again"))
     assert "return_path.py" in home.helpers("source", "ConfigMap")[0]["data"]
     assert home.request()["return_port"] == 30001
+
+
+def test_copy_back_expects_the_mark_of_the_last_pass(home):
+    home.changes[FORWARD.name] = home.start(FORWARD)
+    assert BACK.sent_only(home.context())["request"]["expect"] == KEY
+
+
+@pytest.mark.parametrize(("options", "mark"), [(["--mark", KEY, "--keep", "other"], KEY), ([], "")])
+def test_mark_is_found_in_the_options_that_an_earlier_release_has_recorded(options, mark):
+    filled = todays_change(Change(Pass(APP, APP, "source", "last").ref, None, {}, {"options": options}))
+    assert BACK.expected_mark({FORWARD.name: filled}) == mark
 
 
 def test_last_pass_is_not_left_to_another_program(home):

@@ -179,7 +179,7 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     kinds = {key.kind for key in keys if key.kind in SETTINGS or short_kind(key) in OF_ROUTES or is_other_policy(key.kind)}
     on_talos = target.objects(*sorted(kinds))
     named = [key for key, found in on_talos.items() if key in keys and ObjectMeta(found).labels.get("owner") != "helm"]
-    named += [ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes if inventory.has_relays]
+    named += [ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes]
     named += [key for key, service in source.objects("Service").items() if key in keys and not value_at(service, "spec.selector")]
     states = {app.side: app.state(named) for app in (source, target)}
     values = {STATES: states} if inventory.members else {STATES: states, NEEDS_NO_START: True}

@@ -121,7 +121,6 @@ CUTOVER = (
     "nothing-else-mounts-the-volume",
     "objects-are-as-prepared",
     "objects-are-healthy",
-    "only-nodes-reach-called-services",
     "permissions-suffice",
     "relays-are-ready",
     "restic-has-one-writer",

@@ -58,11 +58,6 @@ def _recorded_prefix(context: Context, namespace: str) -> str:
 # ---- checks ----
 
 
-def is_used(context: Context) -> bool:
-    inventory = inventory_of(context)
-    return inventory.moves_alone and not inventory.has_relays
-
-
 def of_all_hosts(ask: Callable[[Context, str, Host], CheckResult]) -> Callable[[Context], CheckResult]:
     """Makes a check of an app from that of one host at the source's address. Hosts without HTTP are left out."""
 

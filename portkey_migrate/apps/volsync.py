@@ -101,7 +101,7 @@ def secret_on_target(context: Context, namespace: str, secret: str) -> str:
     inventory = context.inventory
     if is_deployed_by_flux(context):
         return f"{secret}{TARGET_SUFFIX}"
-    if inventory is None or inventory.owns_whole_namespaces or context.uses("target", ARGOCD):
+    if inventory is None or not inventory.owned or context.uses("target", ARGOCD):
         return secret  # Git has a Secret for each cluster, or an earlier release has copied this one
     is_owned = value_at(context.get(Ref("source", "Secret", namespace, secret)).object, "metadata.ownerReferences")
     return f"{secret}{TARGET_SUFFIX}" if is_owned else secret

@@ -262,16 +262,8 @@ class AppInventory:
         return any(relay.services for relay in self.relays)
 
     @property
-    def has_relays(self) -> bool:
-        return self.traffic == BY_RELAYS
-
-    @property
     def has_namespace_fence(self) -> bool:
         return not self.own_name
-
-    @property
-    def owns_whole_namespaces(self) -> bool:
-        return not self.owned
 
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)

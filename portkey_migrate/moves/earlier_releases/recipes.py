@@ -12,6 +12,8 @@ from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.relays import BY_ROUTES
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.steps import Step
+from portkey_migrate.data.recipe import protect_copies
 from portkey_migrate.machines.proxmox.usb import MapUsbDevice
 from portkey_migrate.moves.earlier_releases import without_relays
 from portkey_migrate.moves.recipes.stateless import STATELESS
@@ -21,19 +23,25 @@ from portkey_migrate.traffic.earlier_releases.recipe import Rerouting
 
 def for_every_release(method: Method) -> Method:
     """A method for apps that also continues and rolls back the moves of earlier releases."""
-    if method.strategy == ALL_AT_ONCE:
-        return replace(method, forward=partial(_forward_at_once, method))
-    return replace(method, forward=partial(_forward, method), back=partial(_back, method))
+    back = method.back if method.strategy == ALL_AT_ONCE else partial(_back, method)
+    return replace(method, forward=partial(_forward, method), back=back)
 
 
 def _forward(method: Method, app: App, inventory: AppInventory) -> Recipe:
-    """When the relays of a new move are ready, they replace the way on which a move without relays has led callers from Talos to K3s."""
+    """The first releases have not protected their copies, so a commit does that before its first change."""
     with_calls = InventoryWithCalls.of(inventory)
-    if inventory.traffic == BY_ROUTES:
+    if method.strategy == ALL_AT_ONCE:
+        recipe = _with_fences_for_calls(method.forward(app, inventory), with_calls)
+    elif inventory.traffic == BY_ROUTES:
         forward = without_relays.stateless_forward if method is STATELESS else without_relays.forward
-        return forward(app, with_calls)
-    recipe = method.forward(app, inventory)
-    return {**recipe, "prepared": [*recipe["prepared"], *Rerouting(with_calls).stop_leading_calls()]}
+        recipe = forward(app, with_calls)
+    else:
+        recipe = method.forward(app, inventory)
+        # The relays replace the way on which a move without them has led callers from Talos to K3s.
+        recipe = {**recipe, "prepared": [*recipe["prepared"], *Rerouting(with_calls).stop_leading_calls()]}
+    commit = recipe["committed"]
+    first = next((n for n, item in enumerate(commit) if isinstance(item, Step)), 0)
+    return {**recipe, "committed": [*commit[:first], *protect_copies(inventory), *commit[first:]]}
 
 
 def _back(method: Method, app: App, inventory: AppInventory) -> Recipe:
@@ -48,9 +56,8 @@ def _back(method: Method, app: App, inventory: AppInventory) -> Recipe:
     return {**recipe, "planned": [*undo([*steps, *Rerouting(with_calls).stop_leading_calls()]), *recipe["planned"]]}
 
 
-def _forward_at_once(method: Method, app: App, inventory: AppInventory) -> Recipe:
+def _with_fences_for_calls(recipe: Recipe, inventory: InventoryWithCalls) -> Recipe:
     """A move with the namespace fence has put that quota also into the namespaces that the app only calls, and its commit has to remove it."""
-    recipe = method.forward(app, inventory)
     own = () if inventory.installed else inventory.namespaces
     called = [namespace for namespace in inventory.target_namespaces if namespace not in own]
     if inventory.own_name or not called:

@@ -182,9 +182,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
 
 def commit(inventory: AppInventory) -> list[Item]:
     items = [
-        # Again, because an earlier release can have made the copies, and a database can have got more instances.
-        *volumes.protect_copies(inventory),
-        *volumes.of_replicas(RetainCopy, inventory),
+        *volumes.of_replicas(RetainCopy, inventory),  # again, because a database can have got more instances
         *fence_host_paths(inventory),
         *release_fence(inventory),
         *give_to_deployer(inventory),

@@ -168,8 +168,7 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     filled = {ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes}
     mounted = source.used_by({key: found for key, found in source.own.items() if key in target.own}, CLAIM)
     again = Fix("prepare the app again", back_to_planned(context.subject))
-    # The first releases recorded no claims of shares.
-    if (inventory.owned or not inventory.shares) and (new := sorted(source.new_claims())):
+    if new := sorted(source.new_claims()):
         return block(f"{listed(new)} appeared on K3s after the app was prepared, and its data would not move", again, cluster="source")
     if unused := sorted(key.name for key in (mounted & filled) - target.used_by(target.own, CLAIM)):
         fix = Fix(f"mount it there, or {again.text}", again.to_copy)

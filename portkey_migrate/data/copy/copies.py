@@ -19,7 +19,6 @@ from functools import partial
 from http import HTTPStatus
 from typing import Any, cast
 
-from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.pods.helper_pods import COPY_PORT, OWNERS, PAUSE, HelperPods, failure_of_pod, part
 from portkey_migrate.apps.pods.helper_starts import is_overdue, is_pending
 from portkey_migrate.core.cluster.context import Context, is_finished
@@ -194,7 +193,7 @@ class Copies(HelperPods):
         copy = Pass.of(change.ref)
         if change.after is None:
             for side in copy.sides(change.ref.kind):
-                scope_earlier_fence(self.systems, copy.pod(side), part(token, f"scope-{side}"))
+                self.let_helpers_pass(copy.pod(side), part(token, f"scope-{side}"))
             if change.ref.kind in (HELPERS, RECEIVER):
                 self._delete_unmounted_store(copy, token)
             if change.ref.kind == HELPERS:

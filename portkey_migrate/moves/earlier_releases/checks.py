@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import wraps
 
 from portkey_migrate.apps.fence_policy import neighbours
-from portkey_migrate.apps.objects.state import STATES
+from portkey_migrate.apps.objects.state import AppOnCluster
 from portkey_migrate.core.checks import CheckDefinition, CheckFunction
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, back_to_planned
@@ -53,14 +53,10 @@ def _rollback_is_possible(context: Context, todays: CheckFunction) -> CheckResul
 
 
 def _both_sides_are_recorded(context: Context, todays: CheckFunction) -> CheckResult:
-    """The move rewrites the routes on K3s, which a rollback must not take for a change by the owner."""
-    if not (result := todays(context)).passes:
-        return result
-    routes = {f"{route.kind}/{route.namespace}/{route.name}" for route in inventory_of(context).routes}
-    states = {}
-    for side, state in result.values[STATES].items():
-        states[side] = {name: text for name, text in state.items() if name not in routes}
-    return result.changed(values={**result.values, STATES: states})
+    """The move rewrites the routes on K3s, which is no change by the owner. The first builds recorded no claims of shares."""
+    inventory = inventory_of(context)
+    unrecorded = AppOnCluster(context, "source").new_claims() if inventory.shares and not inventory.owned else ()
+    return todays(replace(context, inventory=replace(inventory, hosts=(), shared=(*inventory.shared, *unrecorded))))
 
 
 def _fence_blocks_only_its_app(context: Context, todays: CheckFunction) -> CheckResult:

@@ -122,6 +122,5 @@ def test_claims_of_one_name_have_steps_of_their_own(clusters, method, way):
     volumes = tuple(Volume(namespace, "data", f"pv-{namespace}", "1Gi", "", way=way, qualified=True) for namespace in ("east", "west"))
     clusters.inventory = replace(clusters.inventory, volumes=volumes)
     names = step_names(clusters.inventory, method)
-    again_at_the_commit = [f"retain-copy:target/{volume.namespace}/data" for volume in clusters.inventory.copied]
-    assert sorted(names) == sorted([*set(names), *again_at_the_commit])
+    assert len(names) == len(set(names))
     assert Retain("west/data").ref(clusters.context()).name == "pv-west"

@@ -31,7 +31,7 @@ def test_private_service_stays_private(case):
     case.source.patch(f"{PATH}/status", {"status": {"loadBalancer": {"ingress": [{"ip": "100.64.0.9"}]}}})
     case.init_as_written()
 
-    # Earlier releases made the copy without its class.
+    # The copy loses its class.
     case.migrate("advance app beacon --to prepared -y")
     for kind in ("ClusterIP", "LoadBalancer"):
         case.target.patch(PATH, {"spec": {"type": kind, "loadBalancerClass": None}})

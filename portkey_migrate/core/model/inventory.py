@@ -261,10 +261,6 @@ class AppInventory:
         """Whether a Service of the app leads to a relay during its downtime, so that new connections wait."""
         return any(relay.services for relay in self.relays)
 
-    @property
-    def has_namespace_fence(self) -> bool:
-        return not self.own_name
-
     def shared_deployer(self, kind: str, namespace: str, name: str) -> SharedDeployer | None:
         return next((deployer for deployer in self.shared_deployers if deployer.name == f"{kind}/{namespace}/{name}"), None)
 

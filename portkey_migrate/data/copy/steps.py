@@ -116,8 +116,7 @@ class CopyVolume(_OfPass):
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         helpers = [(verb, ref) for ref in self._pass.helpers() for verb in ("get", "create", "delete")]
         asks = [(verb, self._pass.pod(self.sender)) for verb in ("patch", "get-log")]
-        verb = "patch" if context.inventory is None or context.inventory.has_namespace_fence else "get"  # `scope_earlier_fence`
-        return [*helpers, *asks, *((verb, Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
+        return [*helpers, *asks, *(("get", Ref(side, "ResourceQuota", self.namespace, FENCE)) for side in ("source", "target"))]
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         """A claim of Talos that only one Pod can use is copied back when the app has stopped."""

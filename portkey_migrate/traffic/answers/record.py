@@ -93,7 +93,7 @@ def describe(answer: Answer) -> str:
 
 
 def differences(context: Context, place: Place, side: str, before: Answer | None, now: Answer, *, has_https: bool = False) -> Iterator[Difference]:
-    """`before` is None for a move of an earlier release, which began only after a 2xx. `has_https`: another place checks the name with TLS."""
+    """`before` is None if nothing is recorded, and then a 2xx is expected. `has_https`: another place checks the name with TLS."""
     what = f"{place.label} on {CLUSTERS[side]}"
     if before is None:
         if place.path and not now.is_success:
@@ -293,7 +293,7 @@ def keep(context: Context, record: Record) -> None:
 
 
 def record_of(context: Context, subject: str) -> Record | None:
-    """The newest record of an app. None: an earlier release began its move."""
+    """The newest record of an app. None: it has none, like the move of an earlier release that began only after a 2xx."""
     records = context.state(_Records)
     if subject not in records:
         inventory = context.inventory if subject == context.subject else context.migration.recorded(subject)

@@ -167,5 +167,5 @@ def _ask_pod(side: Side, pod: Mapping[str, Any], seconds: int, context: Context)
         return Tally(gap=f"the entrance of {CLUSTERS[side]} cannot be queried ({reply.get('error') or reply['status']})")
     try:
         return Tally(**json.loads(reply["body"]))
-    except ValueError, TypeError:  # that of an earlier release answers each path like its readiness probe
+    except ValueError, TypeError:  # the answer is no tally, and a count must not fail a move
         return Tally(gap="the entrances need `migrate refresh`")

@@ -315,7 +315,6 @@ def fences_are_in_place(context: Context) -> CheckResult:
     needs_target=False,
     scenario="namespace-fenced",
     sources="facts/kubernetes#quota-of-zero-pods, facts/kubernetes#admission-policies",
-    settled_by=("time",),
 )
 def fence_blocks_only_its_app(context: Context) -> CheckResult:
     """Where Pod starts are blocked by a quota, which applies to a whole namespace, that namespace has only one app."""
@@ -329,7 +328,9 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
     ]
     if quotas:
         what = f"ResourceQuota {listed(quotas)} belongs to the move of another app, and blocks the Pods of this app too"
-        return block(what, Fix("roll that app back first", "migrate rollback app NAME --to planned"), value=len(quotas), threshold=0, cluster="both")
+        return block(
+            what, Fix("roll that app back first", "migrate rollback app NAME --to planned"), value=len(quotas), threshold=0, cluster="both"
+        ).until("time")
     runs_on_both = context.app is not None and context.app.method == "stateless"
     if runs_on_both or inventory.fences["source"] != BY_QUOTA:
         return ok("no quota blocks Pod starts on K3s", value=0, threshold=0, cluster="both")

@@ -7,16 +7,11 @@ place inside a transition. Each check names a case in which it must fail: a scen
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Literal
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model.results import LOSS, CheckResult
+from portkey_migrate.core.model.results import LOSS, CheckResult, Settler
 
 CheckFunction = Callable[[Context], CheckResult]
-#: What can turn a refusal into a pass before the turn of its subject. A check is not asked while an "app", a "node" or a "drain" (a node that
-#: leaves K3s) comes before. A "commit" in Git is announced at the start. "time": only the state at its turn counts, which can change by itself
-#: or by a small act of the owner, so an early refusal is shown and stops nothing else.
-Settler = Literal["commit", "app", "node", "drain", "time"]
 
 #: Values for `data`. They select the methods for which an entry check runs, by their guarantee about the app's data (`Guarantee.data`).
 NO_DATA = ("none",)
@@ -39,9 +34,11 @@ class _Options:
     sources: str = ""  # facts that it relies on, each as `facts/PAGE#heading`
     needs_target: bool = True  # False: without the target, it checks only the source
     confirms: str = ""  # the effect that it confirms if it passes (`core/model/effects.py`); "": none
-    settled_by: tuple[Settler, ...] = ()  # (): nothing. Such a refusal stops the plan before its first conversion or its downtime
+    #: (): nothing, so a refusal stops the plan before its first conversion or its downtime, unless its result has a settler (`CheckResult.until`).
+    settled_by: tuple[Settler, ...] = ()
     settled_by_tasks: tuple[str, ...] = ()  # the methods of the tasks after which it passes, or the checks for which such tasks wait
     foresees: bool = False  # before its turn, it is asked about K3s without the nodes and the Pods that leave earlier
+    probes: bool = False  # of an app: it needs more than objects, such as a command in a container, so `migrate inventory` leaves it out
     warns_ahead: bool = True  # False: the preflight of the whole plan leaves its warnings to the move
     causes: tuple[str, ...] = ()  # ids that it shares with other checks, topics of `doctor` and rules of `lint`, if these report the same
 
@@ -63,6 +60,11 @@ class CheckDefinition(_Options):
     def is_lasting(self) -> bool:
         """Whether its refusal holds until the turn of a node, unless an earlier item of the plan settles it."""
         return {"time", "commit"}.isdisjoint(self.settled_by)
+
+    @property
+    def waits_for_target(self) -> bool:
+        """Whether it cannot run before Talos exists."""
+        return "target" in self.reads and self.needs_target
 
     @property
     def summary(self) -> str:

@@ -1,7 +1,7 @@
 """The items of a recipe: steps, undos of steps, checks, and questions to the operator."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from portkey_migrate.core import steps
 
@@ -32,6 +32,8 @@ class Check:
     timeout: float = 0.0  # 0: the check's own
     follows: str = ""  # a rollback runs it only if this step was begun, and then always
     for_each_node: bool = False  # it is a check of a conversion, and is asked ahead for all nodes
+    #: In the recipe of a task: K3s and the plan can decide it before that task, and its refusal stops the plan. The journal does not store this.
+    runs_ahead: bool = field(default=False, compare=False)
 
     @property
     def name(self) -> str:

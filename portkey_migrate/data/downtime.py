@@ -191,9 +191,7 @@ def _with_estimate(context: Context, result: CheckResult, parts: Sequence[Part])
     return result.changed(values={**result.values, **Estimate(parts, bool(needs_hands)).values()})
 
 
-@check(
-    reads=("source",), real_case="test_starts.py::test_slow_app_moves_and_returns", sources="facts/kubernetes#terminating-pods", settled_by=("time",)
-)
+@check(reads=("source",), real_case="test_starts.py::test_slow_app_moves_and_returns", sources="facts/kubernetes#terminating-pods")
 def start_fits_the_limit(context: Context) -> CheckResult:
     """The app's startup time on K3s fits into the downtime limit. It is recorded, so that a move and a rollback wait long enough for the Pods."""
     pods = pods_of(context, "source")
@@ -209,7 +207,7 @@ def start_fits_the_limit(context: Context) -> CheckResult:
     reads=("source",),
     real_case="test_ordinary_apps.py::test_pod_that_ends_slowly",
     sources="facts/kubernetes#pods-that-end-slowly",
-    settled_by=("time",),
+    probes=True,
 )
 def stop_fits_the_limit(context: Context) -> CheckResult:
     """No Pod of the app is known to end too slowly for the limit. A grace period that would allow it is a warning."""

@@ -258,7 +258,7 @@ def _addresses(context: Context, side: str, pods: Sequence[Mapping[str, Any]]) -
 READ = (*BUILT_IN, "Pod")
 
 
-@check(needs_target=False, data=WITH_DATA, scenario="nfs-folder-used-on-target", sources="facts/kubernetes#nfs-volumes", settled_by=("time",))
+@check(needs_target=False, data=WITH_DATA, scenario="nfs-folder-used-on-target", sources="facts/kubernetes#nfs-volumes")
 def folders_have_no_other_writers(context: Context) -> CheckResult:
     """No other workload of either cluster can write to the app's shares, unless the plan allows it. Others may read them."""
     inventory = inventory_of(context)

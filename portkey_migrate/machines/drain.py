@@ -184,8 +184,8 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     real_case="../machines/k3s/test_node_checks.py::test_database_must_keep_a_node",
     reads=("source",),
     sources="facts/kubernetes#image-pulls",
-    settled_by=("time",),
     foresees=True,
+    warns_ahead=False,
 )
 def waiting_apps_can_move(context: Context) -> CheckResult:
     """Records the answers and images of the apps that may wait, for their moves. No database loses the only node it can run on."""
@@ -251,8 +251,8 @@ def _closed_windows(restarted: Sequence[tuple[str, Mapping[str, Any]]], node: No
     scenario="pod-without-controller",
     reads=("source", "target"),
     sources="facts/kubernetes#drains-and-disruption-budgets",
-    settled_by=("time",),
     foresees=True,
+    warns_ahead=False,
 )
 def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (one for each verdict)
     """Each Pod of the node has a controller, which recreates it on another node. A Pod that must be restarted for that is within its window."""
@@ -267,7 +267,9 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         pods = ((side, ObjectMeta(pod)) for side, pod in moving if not controller_of(pod))
         deletions = [Fix(to_copy=KUBECTL.line(context, side, pod.namespace, "delete", f"pod/{pod.name}")) for side, pod in pods]
         remedy = [Fix("run each one that you need as a Deployment. Then delete these Pods:"), *deletions]
-        return block(f"no controller recreates these Pods: {', '.join(alone)}", remedy, **values)
+        result = block(f"no controller recreates these Pods: {', '.join(alone)}", remedy, **values)
+        all_can_end = all(controller_of(pod) or pod["spec"].get("restartPolicy", "Always") != "Always" for _, pod in moving)
+        return result.until("time") if all_can_end else result
     blocked = [
         (side, pod) for side, pod in moving if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
     ]
@@ -278,7 +280,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         return block(f"Longhorn lets these Pods be evicted only if each has a second replica: {listed([*map(name_of, protected)])}", fix, **values)
     is_drained = not context.key and not (context.machine is not None and context.machine.is_last_server)
     if is_drained and "source" in sides and (refusal := refusal_of_settings(context, context.node.name)):
-        return refusal
+        return refusal.until("app")
     if is_drained and (refusal := next(obstacles_to_restart(context, "source", (pod for side, pod in moving if side == "source")), None)):
         return refusal
     if restarted := [(side, pod) for side, pod in blocked if not is_of_longhorn(pod)]:
@@ -287,9 +289,9 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         try:
             windows = {} if context.key else _closed_windows(restarted, context.node, context)
         except Blocked as error:
-            return unknown(f"{why}. Their apps are not known: {error.what}", error.advice, **values)
+            return unknown(f"{why}. Their apps are not known: {error.what}", error.advice, **values).until("time")
         if windows:
             what = f"{why}. {', '.join(f'{app} may be down only {window}' for app, window in windows.items())}"
-            return report(context, "restart", windows, what, "wait for the window", subject=f"node/{context.node.name}", **values)
+            return report(context, "restart", windows, what, "wait for the window", subject=f"node/{context.node.name}", **values).until("time")
         return warn(why, **values)
     return ok(f"{len(moving)} of {len(moving)} Pods have a controller", **values)

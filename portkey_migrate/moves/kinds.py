@@ -340,4 +340,4 @@ def entry_checks(method: Method, life: Lifecycle, state: str, context: Context |
     data = (method.guarantee.data, *(checks.SAME_VOLUME if reuses else ()))
     found = registry.applicable_checks(life.checks_before(state), data, context.products if context is not None else None)
     lacks_target = state in method.before_target or (context is not None and context.app is not None and not context.has_target)
-    return [check for check in found if not (lacks_target and "target" in check.reads and check.needs_target)]
+    return [check for check in found if not (lacks_target and check.waits_for_target)]

@@ -9,7 +9,6 @@ from portkey_migrate.apps.platform.copy.task import COPY_HELM_RELEASES_TASK, COP
 from portkey_migrate.apps.platform.installation import DOWNLOAD_CHARTS_TASK
 from portkey_migrate.apps.platform.seed import SEED_TASKS
 from portkey_migrate.apps.platform.temporary_values import REMOVE_ZERO_REPLICAS_TASK
-from portkey_migrate.core.items import Check
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, CLOSE_ROUTES, REFRESH
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.relocation.recipe import RELOCATION_TASK
@@ -32,11 +31,6 @@ from portkey_migrate.traffic.acme.task import CERTIFICATES_TASK
 from portkey_migrate.traffic.addresses.ingress_address import INGRESS_ADDRESS_TASK
 from portkey_migrate.traffic.dns import NAMES_TASK
 
-
-def _beginning_with(check: Check, method: Method) -> Method:
-    return replace(method, forward=lambda task, found: {"done": [check, *method.forward(task, found)["done"]]})
-
-
 _OF_APPS = (STATELESS, *STOPPING_METHODS)
 _OF_NODES = (CONVERT, CONVERT_STOPPED, CREATE)
 _OF_TASKS = (
@@ -48,7 +42,7 @@ _OF_TASKS = (
     *ALL_AT_ONCE_TASKS,
     BOOTSTRAP_TASK,
     *SEED_TASKS,
-    _beginning_with(Check("platform-policies-fit-talos"), _beginning_with(Check("no-k3s-credential-is-stored"), COPY_PLATFORM_TASK)),
+    COPY_PLATFORM_TASK,
     COPY_HELM_RELEASES_TASK,
     COPY_WHAT_ACTS_OUTSIDE_TASK,
     CERTIFICATES_TASK,

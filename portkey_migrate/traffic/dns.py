@@ -27,6 +27,7 @@ from portkey_migrate.core.text import count, listed
 from portkey_migrate.inspection.network.route_addresses import controller_service, current_address, published_addresses
 from portkey_migrate.inspection.network.routes import ANY_HOST
 from portkey_migrate.inspection.platform.product import chosen_name
+from portkey_migrate.inspection.platform.provided import counting_on_tasks
 from portkey_migrate.traffic.addresses.ingress_services import moving_services, released_addresses
 from portkey_migrate.traffic.addresses.kept import ending_addresses
 from portkey_migrate.traffic.addresses.pools import external_ips
@@ -182,10 +183,15 @@ def no_name_needs_talos(context: Context) -> CheckResult:
     return ok("no DNS name of the app points to Talos", **values)
 
 
-@check(real_case=_REAL_CASE, when="moving", sources=_SOURCES, settled_by=("time",), settled_by_tasks=("names-lead-to-talos", "move-ingress-address"))
+@check(real_case=_REAL_CASE, when="moving", sources=_SOURCES, warns_ahead=False)
 def no_name_ends_with_k3s(context: Context) -> CheckResult:
     """No host name of an app points to an IP address that is lost with K3s. The operator confirms each name that points to neither cluster."""
-    return worst_of([_no_host_name_ends(context), *ending_name_servers(context)], ok())
+    results = []
+    for result in (_no_host_name_ends(context), *ending_name_servers(context)):
+        # The owner changes a DNS record when its node is next, because the new IP address may not answer before.
+        is_about_dns = not result.loss
+        results.append(counting_on_tasks(context, (NAMES_TASK.name, MOVE_INGRESS_ADDRESS), result.until("time")) if is_about_dns else result)
+    return worst_of(results, ok())
 
 
 def _no_host_name_ends(context: Context) -> CheckResult:
@@ -253,7 +259,7 @@ def _ending_ports(context: Context, instead: str) -> str:
     return f"K3s stops serving these ports at {machine.address}: {'; '.join(offers)}. {advice}" if offers else ""
 
 
-@check(blocks=False, real_case=_REAL_CASE, when="moving", sources=_SOURCES, settled_by=("time",))
+@check(blocks=False, real_case=_REAL_CASE, when="moving", sources=_SOURCES)
 def names_lead_to_talos(context: Context) -> CheckResult:
     """Lists the DNS records that have to change, and the names that the operator has to confirm, before the question about them."""
     inventories = begun_apps(context)

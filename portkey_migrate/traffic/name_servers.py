@@ -68,7 +68,7 @@ def _address(context: Context, port: OpenPort, side: str) -> str:
 # ---- before the move ----
 
 
-@check(blocks=False, real_case=_CASE, reads=("source",), sources=_SOURCES)
+@check(blocks=False, real_case=_CASE, reads=("source",), sources=_SOURCES, settled_by=("time",))
 def dns_is_recorded(context: Context) -> CheckResult:
     """Records which names have an IP address. A DNS server answers a query on K3s, and once it is prepared also at its IP address on Talos."""
     if network_of(context) is None:

@@ -133,7 +133,7 @@ def app_needs_no_udp_relay(context: Context) -> CheckResult:
         problems.append(report(context, "udp-clients", lost_at, f"{what}, so its clients have to know an IP address of each cluster"))
     if calls := dict(_ending_udp_calls(context)):
         fix = "make them one app in phases/apps.yaml"
-        problems.append(report(context, "udp-calls", calls, f"until both have moved, {listed([*calls.values()])} by UDP", fix))
+        problems.append(report(context, "udp-calls", calls, f"until both have moved, {listed([*calls.values()])} by UDP", fix).until("time"))
     result = counted(problems, "no UDP traffic of the app is cut off by its move", "source")
     has_downtime = context.rollback_seconds > 0
     if has_downtime and any(port.protocol == UDP for port in inventory.open_ports):

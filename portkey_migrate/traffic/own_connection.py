@@ -26,6 +26,7 @@ _LOSS = "own-connection"
     real_case="test_home_dns.py::test_dns_of_the_home_fails_only_within_its_downtimes",
     reads=("source",),
     sources="facts/kubernetes#udp-to-another-cluster",
+    settled_by=("time",),
 )
 def move_works_without_the_app(context: Context) -> CheckResult:
     """If the app is a DNS server, the API servers and its shares use IP addresses, not names. If it is a VPN, this computer uses no tunnel."""

@@ -1,6 +1,5 @@
 """Keeps a tunnel from a Talos that lacks routes. Its origin is the ingress controller of its own cluster, which has no route of a `planned` app."""
 
-from itertools import takewhile
 from typing import cast
 
 from portkey_migrate.core.checks import check
@@ -14,6 +13,7 @@ from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.inspection.assignment.reading import read_assignment
+from portkey_migrate.inspection.platform.provided import items_before_move
 from portkey_migrate.inspection.workloads.single_programs import is_tunnel
 
 _CONTROLLERS = frozenset(product.name for product in ROWS if product.serves_routes)
@@ -44,7 +44,7 @@ def _is_of_a_controller(service: ObjectKey, assignment: Assignment) -> bool:
     return bool(ports & {80, 443}) and any(service in assignment.companions_of(key) for key in controllers)
 
 
-@check(real_case=_CASE, reads=("source",), sources=_SOURCES, settled_by=("time",))
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
 def tunnel_reaches_all_routes(context: Context) -> CheckResult:
     """If the app sends requests to the ingress controller, as a tunnel does, each app with a route is at least `prepared`."""
     app = cast("App", context.app)
@@ -53,7 +53,8 @@ def tunnel_reaches_all_routes(context: Context) -> CheckResult:
     if way is None:
         return skip("the app needs no route of another app", cluster="source")
     # Until the tunnel is prepared, the check counts on what the plan does before its move.
-    earlier = () if context.migration.reached(context.subject, "prepared") else _before_the_move(context)
+    items = () if context.migration.reached(context.subject, "prepared") else items_before_move(context.plan, context.subject)
+    earlier = {item.subject for item in items}
     others = (f"app/{name}" for name, other in assignment.apps.items() if other.routes and name != app.name)
     planned = [subject for subject in others if subject not in earlier and not context.migration.reached(subject, "prepared")]
     if not planned:
@@ -62,11 +63,6 @@ def tunnel_reaches_all_routes(context: Context) -> CheckResult:
     fix = [Fix("prepare these first, or move this app last:"), *(Fix(to_copy=f"migrate advance {arguments(one)} --to prepared") for one in planned)]
     what = f"{way}. The ingress controller on Talos answers 404 for {listed(names)}, whose routes are only on K3s"
     return report(context, "tunnel-origins", names, what, fix, cluster="source")
-
-
-def _before_the_move(context: Context) -> list[str]:
-    items = (item for phase in context.plan.phases for row in phase.items for item in row)
-    return [item.subject for item in takewhile(lambda item: item.subject != context.subject or item.to == "prepared", items)]
 
 
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES)

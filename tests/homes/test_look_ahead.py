@@ -39,11 +39,11 @@ def planned(load):
 def put_on_the_arrows(monkeypatch):
     """Adds a check that refuses one subject to each arrow that has the check `beside`."""
 
-    def put(beside, refused, **options):
+    def put(beside, refused, until=None, **options):
         @check(reads=("source",), **options)
         def lid_is_closed(context):
             """The lid is closed."""
-            return block("its lid is open", "close it") if context.subject == refused else ok("its lid is closed")
+            return block("its lid is open", "close it").until(until) if context.subject == refused else ok("its lid is closed")
 
         on_arrow = Lifecycle.checks_before
         monkeypatch.setitem(registry.CHECKS, NEW, lid_is_closed)
@@ -184,3 +184,11 @@ def test_app_with_a_copied_volume_and_a_share_gets_the_checks_of_both(planned):
     assert "claim-is-bound" in verdicts
     assert verdicts["claims-fit-their-definitions"] == "block"
     assert "claims-fit-their-definitions" in blocks(home)
+
+
+@pytest.mark.parametrize(("beside", "refused"), [("app-is-as-planned", "app/notes"), ("vm-is-the-machine", "node/attic")])
+def test_result_that_says_that_it_ends_stops_no_other_subject(planned, put_on_the_arrows, beside, refused):
+    home = planned()
+    put_on_the_arrows(beside, refused, until="time")
+    assert set(home.findings()) == {(refused, NEW)}
+    assert blocks(home, "node", "cellar") == set()

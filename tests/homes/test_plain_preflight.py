@@ -59,8 +59,8 @@ def test_missing_certificate_blocks_only_if_something_should_make_it(load, maker
     assert home.findings().get(("app/notes", "tls-secret-is-there")) == verdict
 
 
-def test_refusal_of_a_later_machine_is_a_warning(home):
-    spec = {"nodeName": "porch", "containers": [{"name": "main", "image": "busybox:1"}]}
+def test_refusal_of_a_later_machine_that_can_end_by_itself_is_a_warning(home):
+    spec = {"nodeName": "porch", "restartPolicy": "Never", "containers": [{"name": "main", "image": "busybox:1"}]}
     home.k3s.put(manifest("Pod/kube-system/debug", spec, status={"phase": "Running"}))
     (home.folder / PLAN).write_text(home.read(PLAN) + "leave-behind: {objects: [Pod/kube-system/debug]}\n")
     printed = home.migrate("preflight")

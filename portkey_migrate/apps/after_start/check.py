@@ -29,8 +29,9 @@ _HAS_RECOVERY_KEYS = re.compile(r'"recovery_seal": *true')
     real_case="test_vault.py::test_sealed_vault_moves_and_comes_back_with_only_the_printed_commands",
     reads=("source",),
     sources="facts/certificates-and-secrets#a-sealed-vault",
-    settled_by=("time",),
     foresees=True,
+    probes=True,
+    warns_ahead=False,
 )
 def starts_need_no_person(context: Context) -> CheckResult:
     """No Pod needs a person after its start, as a sealed Vault does. Such a Pod is a warning, and a wrong name in `after-start` blocks."""

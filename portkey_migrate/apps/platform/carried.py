@@ -64,7 +64,6 @@ def release_overrides(tasks: Iterable[Task], helm_release: Object) -> dict[str, 
     real_case="test_platform.py::test_platform_is_checked_copied_and_compared",
     needs_target=False,
     sources="facts/certificates-and-secrets#certificates, facts/certificates-and-secrets#secrets-in-git",
-    settled_by=("time",),
 )
 def settings_are_on_target(context: Context) -> CheckResult:
     """Talos has the app's ClusterIssuers, ClusterSecretStores, sealing keys and originals of mirrors, and the Services of an installed app."""
@@ -82,7 +81,7 @@ def _services_of_installed_app(context: Context) -> Iterator[CheckResult]:
     missing = sorted(key for key in services if not context.exists(key.ref("target")))
     if missing and _is_installed(inventory, context):
         what = f"Talos lacks Service {listed([f'{key.namespace}/{key.name}' for key in missing])}, and moving an installed app copies no Services"
-        yield block(what, _how_to_copy(missing, context), value=len(missing), threshold=0, cluster="target")
+        yield block(what, _how_to_copy(missing, context), value=len(missing), threshold=0, cluster="target").until("time")
 
 
 def _is_installed(inventory: AppInventory, context: Context) -> bool:
@@ -147,7 +146,7 @@ def _settings(context: Context) -> CheckResult:
             fix = Fix("copy the platform", f"migrate advance task {COPY_PLATFORM}")
         if (task := task_for_method([*context.plan.tasks.values()], GITOPS_KEYS)) and all(name.startswith("Secret/") for name in missing):
             fix = Fix("copy the Sealed Secrets keys", f"migrate advance {arguments(f'task/{task}')}")
-        return block(f"Talos lacks {listed(missing)}, which the app needs", fix, value=len(missing), threshold=0, cluster="target")
+        return block(f"Talos lacks {listed(missing)}, which the app needs", fix, value=len(missing), threshold=0, cluster="target").until("time")
     if unread := sorted(kind for kind, manifests in lists.items() if manifests is None):  # the role of an earlier release
         return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
     return ok("Talos has the settings that the app names", value=0, threshold=0, cluster="target")

@@ -64,7 +64,6 @@ _WANTED = {"source": ("k3s", "K3s"), "target": ("talos", "Talos")}
     needs_target=False,
     scenario="same-cluster-twice",
     sources="facts/kubernetes#telling-clusters-apart, facts/talos#an-address-of-its-own",
-    settled_by=("time",),
 )
 def clusters_are_different(context: Context) -> CheckResult:
     """Source and target are different clusters (UID of kube-system, CA). The source runs K3s and the target runs Talos."""

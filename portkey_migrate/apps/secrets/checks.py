@@ -69,7 +69,7 @@ def tls_secret_is_there(context: Context) -> CheckResult:
     return ok(f"Secret {', '.join(names)} {has} certificate and key", value="tls.crt, tls.key", threshold="tls.crt, tls.key", cluster="source")
 
 
-@check(scenario="secret-missing", reads=("source",), sources="facts/certificates-and-secrets#external-secrets", settled_by=("time",))
+@check(scenario="secret-missing", reads=("source",), sources="facts/certificates-and-secrets#external-secrets")
 def secrets_are_there(context: Context) -> CheckResult:
     """Every Secret that the members use exists on K3s."""
     inventory = inventory_of(context)
@@ -89,7 +89,7 @@ def _way_to_get(context: Context, name: str) -> Fix:
     return Fix("a new Pod would not start on K3s either. Create it with the keys that the app needs", create)
 
 
-@check(scenario="secret-differs", needs_target=False, sources="facts/certificates-and-secrets#equal-secrets", settled_by=("time",))
+@check(scenario="secret-differs", needs_target=False, sources="facts/certificates-and-secrets#equal-secrets")
 def secrets_are_equal(context: Context) -> CheckResult:
     """Secrets of the app have the same values on both clusters, unless a controller renews them. A generated value can be kept."""
     inventory = inventory_of(context)

@@ -17,6 +17,7 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.inspection.assignment.pods import apps_of_pod
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.devices import has_portable_device
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
@@ -68,7 +69,7 @@ def spec_on_talos(context: Context, member: Member) -> Spec:
     return running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))
 
 
-@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#quotas-for-cpu-and-memory", settled_by=("time",))
+@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#quotas-for-cpu-and-memory", probes=True)
 def helper_pods_fit(context: Context) -> CheckResult:
     """The quotas and limits of the app's namespaces leave capacity for a Pod that copies a volume, beside the app."""
     inventory = inventory_of(context)
@@ -80,7 +81,10 @@ def helper_pods_fit(context: Context) -> CheckResult:
         if "quota: " in refusal or " usage per " in refusal:
             edit = KUBECTL.line(context, "source", namespace, "edit", "resourcequotas,limitranges")
             fix = Fix("raise it until the app has moved", edit)
-            return block(f"namespace {namespace} has no capacity for the Pod that copies a volume: {refusal}", fix, cluster="source")
+            result = block(f"namespace {namespace} has no capacity for the Pod that copies a volume: {refusal}", fix, cluster="source")
+            users = {*apps_of_pod(context, "source", pod) for pod in context.list("source", "Pod", namespace)}
+            can_be_freed = "exceeded quota: " in refusal and len(users) > 1  # by the move of another app
+            return result.until("time") if can_be_freed else result
     return ok(f"a Pod that copies a volume fits into {listed(namespaces)}") if namespaces else skip("no quota or limit applies to a copy")
 
 

@@ -29,7 +29,6 @@ _USERS_FIRST = "move the apps that use this API first"
     real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
     reads=("source",),
     sources="facts/kubernetes#webhooks-without-a-server, facts/kubernetes#silent-services",
-    settled_by=("time",),
 )
 def api_server_works_without_the_app(context: Context) -> CheckResult:
     """The app serves no webhook or aggregated API on which other requests depend. No plan can accept that K3s would refuse the app's own Pods."""
@@ -53,7 +52,7 @@ def api_server_works_without_the_app(context: Context) -> CheckResult:
     results += _unconverted_kinds(context)
     if apis:
         what = f"without the app, K3s cannot answer for APIService {listed(apis)}, and cannot finish the deletion of a namespace"
-        results.append(report(context, _LOSS, apis, what, _USERS_FIRST))
+        results.append(report(context, _LOSS, apis, what, _USERS_FIRST).until("time"))
     worst = worst_of(results, ok("no webhook or API of the app was found that K3s needs"))
     return worst.changed(values={**worst.values, **values, "value": len(results)})
 

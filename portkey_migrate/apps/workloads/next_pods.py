@@ -37,7 +37,7 @@ _IN_EACH_NAMESPACE = ("ConfigMap", "kube-root-ca.crt")
     reads=("source",),
     real_case="test_next_pods.py::test_app_that_could_not_start_again_is_refused_until_its_remedy_is_followed",
     sources="facts/kubernetes#pods-that-outlive-their-template",
-    settled_by=("time",),
+    probes=True,
 )
 def workloads_can_start_again(context: Context) -> CheckResult:
     """Each running Pod comes from its workload's current template, and K3s would admit a new one, and has a node and the settings for it."""
@@ -59,7 +59,7 @@ def _obstacles(context: Context, member: Member, workload: Object) -> Iterator[C
     serving = [*filter(is_ready, pods)]
     if serving and _has_old_pods(member, workload, pods) and not _differs_only_in_metadata(context, member, workload, pods):
         what = f"the rollout of {member.kind} {member.name} has not finished, so a new Pod would not be like the one that runs, and may not start"
-        yield block(what, _end_rollout(context, member, workload, serving))
+        yield block(what, _end_rollout(context, member, workload, serving)).until("time")
         return
     yield from _missing_settings(context, "source", member.namespace, f"{member.kind} {member.name}", pod_spec(member.kind, workload))
     if not serving:
@@ -69,7 +69,7 @@ def _obstacles(context: Context, member: Member, workload: Object) -> Iterator[C
     if admission.verdict == "block" and "exceeded quota" not in admission.message:  # the running Pod still counts
         yield admission
     for what in lack_of_nodes(context, member, workload, admitted or running_spec(member, workload), ()):
-        yield block(f"if its Pod stops, {what}", "uncordon its node, remove the taint, or restore the label that the Pod asks for")
+        yield block(f"if its Pod stops, {what}", "uncordon its node, remove the taint, or restore the label that the Pod asks for").until("time")
 
 
 def obstacles_to_restart(context: Context, side: str, pods: Iterable[Object]) -> Iterator[CheckResult]:

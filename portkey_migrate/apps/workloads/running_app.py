@@ -54,7 +54,6 @@ def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:
     real_case="test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot_finish",
     reads=("source",),
     sources="facts/kubernetes#discovery",
-    settled_by=("time",),
 )
 def app_is_as_planned(context: Context) -> CheckResult:
     """K3s has the app as planned: each member once, and nothing that its method cannot move."""

@@ -87,9 +87,7 @@ def _settings_to_call(program: Program) -> Iterator[str]:
         yield from filter(_CALLED_AT_START.search, file.splitlines())
 
 
-@check(
-    needs_target=False, real_case="test_ordinary_apps.py::test_app_that_waits_for_a_job", sources="facts/kubernetes#permissions", settled_by=("time",)
-)
+@check(needs_target=False, real_case="test_ordinary_apps.py::test_app_that_waits_for_a_job", sources="facts/kubernetes#permissions")
 def awaited_jobs_are_on_target(context: Context) -> CheckResult:
     """Talos has each Job that a Pod names at its start and may read. A Job that has run on K3s is not copied, so the Pod would wait for ever."""
     inventory, results = inventory_of(context), []

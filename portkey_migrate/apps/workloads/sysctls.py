@@ -35,7 +35,6 @@ _FILE = "sysctls.yaml"
     real_case="test_remedies.py::test_each_refused_app_moves_after_its_remedy",
     needs_target=False,
     sources="facts/talos#unsafe-sysctls",
-    settled_by=("time",),
 )
 def target_allows_the_sysctls(context: Context) -> CheckResult:
     """Each Talos node that can get a Pod of the app allows the unsafe sysctls which that Pod sets."""

@@ -14,13 +14,13 @@ from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.assignment.token_logins import is_vault
+from portkey_migrate.inspection.platform.provided import items_before_move
 
 
 @check(
     real_case="test_own_cluster.py::test_app_that_has_tokens_reviewed_moves_with_its_callers",
     reads=("source",),
     sources="facts/kubernetes#token-reviews",
-    settled_by=("time",),
 )
 def tokens_can_be_reviewed(context: Context) -> CheckResult:
     """The move does not separate an app that uses TokenReviews from its callers."""
@@ -48,7 +48,9 @@ def _parted(app: str, reviewer: ObjectKey, assignment: Assignment, context: Cont
             others = [other for other in (*of_reviewer, *of_caller) if other != app and not context.migration.reached(f"app/{other}", "routed")]
             if others:
                 fix = f"make {app} and {others[0]} one app in phases/apps.yaml"
-                yield report(context, "token-reviews", others, f"{what} until both have moved", fix, cluster="source")
+                result = report(context, "token-reviews", others, f"{what} until both have moved", fix, cluster="source")
+                moved = {item.subject for item in items_before_move(context.plan, f"app/{app}") if item.to != "prepared"}
+                yield result.until("time") if moved.issuperset(f"app/{other}" for other in others) else result
 
 
 def _stored_settings(vault: ObjectKey) -> CheckResult:

@@ -42,6 +42,9 @@ OWNER_CAN_MEND = "owner_can_mend"
 #: A value of a result that ends a commit whose rows have taken back all their changes: the sentence about the state of the app.
 TAKEN_BACK = "taken_back"
 
+#: What can turn a refusal into a pass before the turn of its subject: an earlier "app", "node" or "drain" (a node that leaves K3s), a "commit" in
+#: Git, or "time", if the refusal ends by itself or by what the plan does meanwhile.
+Settler = Literal["commit", "app", "node", "drain", "time"]
 Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
 #: The key in the values of a result that names something which stays after a rollback, and which the operator has to know of.
 LEFTOVER = "kept"
@@ -65,7 +68,6 @@ class Marks(TypedDict, total=False):
     on_machine: str
     loss: str
     accepted: Mapping[str, str]
-    waits_for_apps: bool
     owner_can_mend: bool
     needs_action: str
     taken_back: str
@@ -138,7 +140,8 @@ class CheckResult:
     fixes: tuple[Fix, ...] = ()  # lines to commit or commands to run
     watch: Ref | None = None  # objects whose change can change the result; None: the engine polls
     waits_for: str = ""  # for `not-yet`: the missing condition, as listed in the `waits` of a rehearsal
-    #: The journal stores neither of these.
+    #: The journal stores none of these.
+    settled_by: Settler | None = field(default=None, compare=False)  # for a refusal that need not last, although others of its check do
     causes: frozenset[str] = field(default=frozenset(), compare=False)  # ids of what was found, beside those of its check
     parts: tuple[CheckResult, ...] = field(default=(), compare=False, repr=False)  # the results that `worst_of` has joined to this one
 
@@ -149,7 +152,6 @@ class CheckResult:
     on_machine = _Mark("")  # if the message does not name it. `worst_of` names all machines with the same message at once
     loss = _Mark("")  # the known loss that it names (`core/findings.py`), which also a check that otherwise only warns can refuse
     accepted = _Mark[Mapping[str, str]]({})  # the line of each finding that the plan accepts → what was found
-    waits_for_apps = _Mark(absent=False)  # apps of the plan will take along all data that keeps a node from its conversion
     owner_can_mend = _Mark(absent=False)  # the owner of a machine can remove the cause, so no automatic rollback follows
     needs_action = _Mark("")  # what the operator has to do, although the rollback has ended
     taken_back = _Mark("")  # the state of the app, after the rows of a commit have taken back all their changes
@@ -204,6 +206,9 @@ class CheckResult:
         """A copy with other values in some fields."""
         return replace(self, fixes=self.fixes if fix is None else _lines(fix), **{"parts": (), **values})
 
+    def until(self, settler: Settler) -> CheckResult:
+        return self.changed(settled_by=settler)
+
     def caused_by(self, *causes: str) -> CheckResult:
         return self.changed(causes=self.causes.union(causes))
 
@@ -256,7 +261,8 @@ def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
     statements = dict.fromkeys(result.for_the_question for result in ranked if result.for_the_question)
     joined = worst[0].having(on_machine="", loss=loss, for_the_question=" ".join(statements), accepted={**result.accepted for result in ranked})
     causes = frozenset[str]().union(*(result.causes for result in worst))
-    return joined.changed(message="; ".join(messages), fix=joined_fixes(worst), causes=causes, parts=tuple(ranked))
+    settler = joined.settled_by if all(result.settled_by or result.passes for result in ranked) else None
+    return joined.changed(message="; ".join(messages), fix=joined_fixes(worst), causes=causes, settled_by=settler, parts=tuple(ranked))
 
 
 def merged(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:

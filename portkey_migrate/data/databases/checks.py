@@ -30,7 +30,7 @@ _USUAL = 0.99  # part of its rows that a table has at least after a normal start
     reads=("source",),
     needs_target=False,
     sources="facts/databases#logins",
-    settled_by=("time",),
+    probes=True,
 )
 def databases_can_be_read(context: Context) -> CheckResult:
     """Each database server accepts a login with which its rows can be counted and dumped."""
@@ -49,7 +49,7 @@ def _try_login(context: Context, database: Database) -> CheckResult:
     try:
         answer = databases_of(context).login(place_of(context, "source", database.member, database.container))
     except Blocked as error:
-        return unknown(error.what, cluster="source")
+        return unknown(error.what, cluster="source").until("time")
     except Unreachable as error:
         if KUBECTL.is_missing(error.why):
             return block(f"{place} cannot be read: {error.why}", "install kubectl on this computer", cluster="source")

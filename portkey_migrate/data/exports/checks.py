@@ -22,7 +22,7 @@ from portkey_migrate.traffic.external_dns import host_names
 _SHOWN = 8
 
 
-@check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories", settled_by=("time",))
+@check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories")
 def exports_are_elsewhere(context: Context) -> CheckResult:
     """The repository for exports is not on a machine that becomes a Talos node, and is not served by K3s."""
     place, own_name = exports_of(context).repository, platform.node()
@@ -99,7 +99,7 @@ def _last_exports(context: Context) -> dict[str, str]:
     return claims
 
 
-@check(scenario="downtime-too-long", reads=("source",), sources="facts/simplifications#durations", settled_by=("time",))
+@check(scenario="downtime-too-long", reads=("source",), sources="facts/simplifications#durations")
 def downtime_is_within_limit(context: Context) -> CheckResult:
     """The expected downtime of all apps together is not longer than the plan allows."""
     plan = context.plan

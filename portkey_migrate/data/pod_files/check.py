@@ -56,8 +56,9 @@ class Finding(NamedTuple):
     real_case="test_pod_files.py::test_records_in_an_empty_dir_stop_a_move_and_a_rollback",
     reads=("source",),
     sources="facts/kubernetes#files-that-end-with-a-pod",
-    settled_by=("app", "drain", "time"),
+    settled_by=("app", "drain"),
     causes=("unassigned",),
+    warns_ahead=False,
 )
 def no_data_ends_with_a_pod(context: Context) -> CheckResult:
     """No Pod that stops has data in an emptyDir, a volume of its image, its container or Redis memory, except what the plan leaves behind."""

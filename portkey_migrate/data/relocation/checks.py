@@ -35,7 +35,7 @@ _ANSWERED = "answered"  # a value of a result: the pages that the app has served
 # ---- before anything changes ----
 
 
-@check(real_case=_REFUSED, reads=(), sources=_SOURCES)
+@check(real_case=_REFUSED, reads=(), sources=_SOURCES, settled_by=("commit",))
 def volumes_can_change_machines(context: Context) -> CheckResult:
     """A provisioner can create a directory for each volume on the destination, and each Pod that mounts one can run there."""
     relocation = relocation_of(context)

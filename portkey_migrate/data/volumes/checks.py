@@ -89,7 +89,7 @@ def volume_is_in_use(context: Context) -> CheckResult:
     return ok("the PVCs exist", cluster="source")
 
 
-@check(data=SAME_VOLUME, scenario="claim-not-bound", reads=("source",), sources="facts/kubernetes#reserved-volumes", settled_by=("time",))
+@check(data=SAME_VOLUME, scenario="claim-not-bound", reads=("source",), sources="facts/kubernetes#reserved-volumes")
 def claim_is_bound(context: Context) -> CheckResult:
     """Each PVC of the app on K3s is bound to its PV, and the PV to the PVC."""
     inventory, wrong = inventory_of(context), []
@@ -119,7 +119,7 @@ def name_problem(volume: Volume) -> str:
     return ""
 
 
-@check(data=SAME_VOLUME, scenario="image-name-not-plain", reads=("source",), sources="docs/decisions/0023", settled_by=("time",))
+@check(data=SAME_VOLUME, scenario="image-name-not-plain", reads=("source",), sources="docs/decisions/0023")
 def image_names_are_plain(context: Context) -> CheckResult:
     """The names of each volume's Ceph pool and image have no characters with a meaning for a shell."""
     images = inventory_of(context).images
@@ -256,7 +256,7 @@ def csi_secrets_are_there(context: Context) -> CheckResult:
     return ok(f"{len(names)} of {len(names)} Secrets exist", **values)
 
 
-@check(data=WITH_DATA, needs_target=False, scenario="volume-shared", sources="facts/ceph#two-writers", settled_by=("time",))
+@check(data=WITH_DATA, needs_target=False, scenario="volume-shared", sources="facts/ceph#two-writers", probes=True)
 def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     """Only the app's own workloads mount its PVCs and directories, except for shares, and no other PersistentVolume uses the same image."""
     inventory = inventory_of(context)

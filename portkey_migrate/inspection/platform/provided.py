@@ -4,12 +4,12 @@ Only a look at the whole plan counts on them, through `Context.tasks_ahead`. A m
 """
 
 from collections.abc import Sequence
-from itertools import chain
+from itertools import chain, takewhile
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import Blocked, NotServed
-from portkey_migrate.core.model import EXPORTED, Ref, Task, value_at
+from portkey_migrate.core.model import EXPORTED, PhaseItem, Plan, Ref, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.known_products import of_driver, products_of_kind
@@ -29,6 +29,12 @@ def _subjects_before(context: Context, subject: str) -> list[str]:
             break
         earlier += [item.subject for item in row]
     return earlier
+
+
+def items_before_move(plan: Plan, subject: str) -> list[PhaseItem]:
+    """The items that the phases have before the move of an app. Its own preparation does not end the list."""
+    items = (item for phase in plan.phases for item in chain.from_iterable(phase.items))
+    return [*takewhile(lambda item: item.subject != subject or item.to == "prepared", items)]
 
 
 def tasks_before(context: Context, subject: str) -> list[Task]:

@@ -242,7 +242,7 @@ def k3s_service_can_be_controlled(context: Context, node: Node) -> CheckResult:
     return ok(f"{service.unit} runs K3s, with its data in {service.data_dir}", cluster="source", unit=service.unit)
 
 
-@check(scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server", settled_by=("time",))
+@check(scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server", foresees=True)
 def k3s_api_is_elsewhere(context: Context) -> CheckResult:
     """The K3s kubeconfig does not point to the node that is switched off, unless K3s is decommissioned with that node."""
     node, machine = context.node, context.machine

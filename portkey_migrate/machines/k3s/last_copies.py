@@ -131,7 +131,6 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
 @check(
     real_case="../machines/k3s/test_last_copies.py::test_disk_is_not_erased_if_the_other_replica_has_failed_meanwhile",
     sources="facts/longhorn#healthy-replicas",
-    settled_by=("time",),
 )
 def other_copies_still_exist(context: Context) -> CheckResult:
     """Right before a disk is erased, the replicas and backups that have allowed its conversion still exist. Days can have passed since then."""

@@ -28,13 +28,11 @@ from portkey_migrate.machines.talos.installation import k3s_machines
 # ---- before a machine gets Talos ----
 # All its data must have a copy elsewhere, unless the plan leaves it behind.
 
-#: A value of a result: apps of the plan will take all of this data along.
-WAITS_FOR_APPS = "waits_for_apps"
 _SHOWN = 8
 _SOURCES = "facts/k3s#what-k3s-brings-along, facts/k3s#files-beside-k3s, facts/kubernetes#data-on-a-nodes-disk"
 
 
-@check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES, settled_by=("time",), causes=("local-data", "order"))
+@check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES, causes=("local-data", "order"), warns_ahead=False)
 def node_disk_has_no_data(context: Context) -> CheckResult:
     """All data on the node, also outside Kubernetes, was copied or exported, has a healthy replica that stays, or the plan leaves it behind."""
     node, plan = context.node, context.plan
@@ -64,7 +62,7 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     expected, _ = _expected(context, (name for name, app in plan.apps.items() if (app.copies or app.keeps_disks) and name not in moved))
     later = _judge(context, found, machines, inventories | expected)
     wait = Fix(f"the apps with this data have to be {state} first. To go on with the plan", "migrate advance")
-    result = result.changed(fix=wait, values={**result.values, WAITS_FOR_APPS: True}) if later.passes else later
+    result = result.changed(fix=wait).until("app") if later.passes else later
     if all(elsewhere.values()):
         return result
     advice = "a Longhorn volume may stay if another node that is Ready and not cordoned has a healthy replica:"
@@ -72,7 +70,7 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     commands = another_replica(context, node.name, [data.name for data in elsewhere if not elsewhere[data]])
     fix = [Fix(advice), show_replicas(context, "source"), *commands, replace(first, text=f"Otherwise, {first.text}"), *rest]
     why = f"No other node is known to keep a healthy replica of {listed([data.name for data in elsewhere if not elsewhere[data]], _SHOWN)}"
-    return result.changed(message=f"{result.message}. {why}", fix=fix)
+    return result.changed(message=f"{result.message}. {why}", fix=fix, settled_by=result.settled_by or "time")
 
 
 def _beside_k3s(context: Context, nodes: Iterable[tuple[Node, str, Hardware]]) -> tuple[list[Data], CheckResult | None]:

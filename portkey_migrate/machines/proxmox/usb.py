@@ -98,7 +98,7 @@ def _question(app: App, side: str) -> list[Item]:
     return [Question(app.while_stopped[side])] if side in app.while_stopped else []
 
 
-@check(scenario="usb-mapping-missing", reads=("proxmox",), needs_target=False, sources="facts/proxmox#usb-devices", settled_by=("time",))
+@check(scenario="usb-mapping-missing", reads=("proxmox",), needs_target=False, sources="facts/proxmox#usb-devices", probes=True)
 def usb_device_can_be_mapped(context: Context) -> CheckResult:
     """The resource mapping in the app's `usb` lists the host of its Talos node, and that VM accepts a USB device while it runs."""
     if context.app is None or not context.app.usb:

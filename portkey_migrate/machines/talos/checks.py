@@ -82,7 +82,7 @@ def _needs_talos(look: CheckFunction) -> CheckFunction:
     scenario="talosctl-of-another-version",
     reads=("talos",),
     sources="facts/talos#talosctl-has-the-version-of-the-machines",
-    settled_by=("node", "time"),
+    settled_by=("node",),
     causes=("talosctl",),
 )
 def talosctl_has_the_machines_version(context: Context) -> CheckResult:
@@ -387,7 +387,7 @@ def talos_nodes_are_ready(context: Context) -> CheckResult:
     return ok(f"{len(nodes)} of {len(nodes)} nodes are Ready", **values)
 
 
-@check(scenario="control-planes-refuse-pods", reads=("target",), sources="facts/talos#machine-configuration", settled_by=("node", "time"))
+@check(scenario="control-planes-refuse-pods", reads=("target",), sources="facts/talos#machine-configuration", settled_by=("node",), warns_ahead=False)
 def control_planes_accept_pods(context: Context) -> CheckResult:
     """Pods can run on the control planes of the new cluster. Otherwise all apps have to fit on its workers."""
     if not context.has_target:
@@ -503,8 +503,9 @@ def _ends_cluster(context: Context, name: str) -> CheckResult:
 @check(
     scenario="virtual-address-on-both-clusters",
     sources="facts/talos#an-address-of-its-own",
-    settled_by=("node", "time"),
+    settled_by=("node",),
     causes=("each-cluster-has-its-own-vip",),
+    warns_ahead=False,
 )
 def addresses_have_one_owner(context: Context) -> CheckResult:
     """No VIP, node or load balancer has an IP address that the other cluster uses, or that a pool could give to a Service."""

@@ -16,7 +16,6 @@ from portkey_migrate.core.model.results import CheckResult, ok, skip, unknown, w
     reads=("source",),
     needs_target=False,
     sources="facts/platform-components#helm, facts/platform-components#custom-resource-definitions",
-    settled_by=("time",),
 )
 def releases_are_as_on_k3s(context: Context) -> CheckResult:
     """Helm can install each chart of the plan at its turn, and the result differs from K3s only by the plan's overrides."""

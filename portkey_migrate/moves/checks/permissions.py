@@ -220,7 +220,7 @@ def for_both_ways(context: Context) -> Iterator[Permission]:
     needs_target=False,
     scenario="permission-missing",
     sources="facts/kubernetes#permissions, facts/ceph#blocklist, facts/proxmox#privileges",
-    settled_by=("time",),
+    probes=True,
 )
 def permissions_suffice(context: Context) -> CheckResult:
     """Both clusters, and Proxmox for a node or a USB device, allow every call that the move and its rollback send, and every read that they need."""

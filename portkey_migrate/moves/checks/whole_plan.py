@@ -1,15 +1,15 @@
 """Whether the plan can finish: each of its apps can move, and everything else on K3s is accounted for."""
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 from itertools import chain
 
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.objects.health import health_of_app, health_of_the_platform
-from portkey_migrate.apps.objects.k3s_credentials import no_k3s_credential_is_stored
-from portkey_migrate.apps.platform.copy.checks import platform_can_be_copied
+from portkey_migrate.apps.platform.identity import clusters_are_different
 from portkey_migrate.apps.platform.later_settings import settings_that_would_end
-from portkey_migrate.core.checks import check
+from portkey_migrate.core.checks import CheckDefinition, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import Blocked
@@ -24,11 +24,9 @@ from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.assignment.selection import selectors_by_name
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.platform.provided import task_for_method, tasks_before
-from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
+from portkey_migrate.machines.k3s.local_data import claims_on_machines, data_on_machines_is_in_the_plan
 from portkey_migrate.moves.checks.last_comparison import missing_on_talos
 from portkey_migrate.moves.order.proof import prove
-from portkey_migrate.traffic.acme.task import traefik_certificates_can_move
-from portkey_migrate.traffic.policies_on_talos import platform_policies_fit_talos
 
 _SHOWN = 8
 _SOURCES = "facts/k3s#the-last-server"
@@ -38,10 +36,10 @@ _CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES, causes=("unassigned",))
 def everything_is_assigned(context: Context) -> CheckResult:
     """Every object on K3s moves to Talos, or stays behind for a reason. Talos has the newest keys and settings, and all are healthy."""
-    return judge_assignment(context)
+    return _judge_assignment(context)
 
 
-def judge_assignment(context: Context, judged_elsewhere: Collection[str] = ()) -> CheckResult:
+def _judge_assignment(context: Context, judged_elsewhere: Collection[str] = ()) -> CheckResult:
     """The result of `everything-is-assigned`, without the objects that another check on the same screen names."""
     result = _unassigned(context, judged_elsewhere)
     if not result.passes:
@@ -93,14 +91,39 @@ def plan_can_finish(context: Context) -> CheckResult:
     # `begin-downtime` has a row for each check of a conversion. When it asks again after its question, this check stands for them.
     has_rows = plan.moves_at_once and plan_can_finish.id not in context.results
     other_nodes = () if has_rows else context.migration.ahead().obstacles(but=context.subject)
-    return worst_of([result, *_obstacles_of_the_platform(context), _applications_reach_talos(context), *other_nodes], result)
+    of_tasks = context.migration.ahead().obstacles_of_tasks(but=context.subject)
+    return worst_of([result, *of_tasks, _applications_reach_talos(context), *other_nodes], result)
 
 
-def _obstacles_of_the_platform(context: Context) -> list[CheckResult]:
-    """The tasks that copy it, and the certificates of its Traefik, run only after the first conversion."""
-    checks = (platform_can_be_copied, platform_policies_fit_talos, no_k3s_credential_is_stored, traefik_certificates_can_move)
-    results = (run(context).caused_by(run.id) for run in checks)
-    return [result for result in results if not result.passes]
+def checks_of_k3s(context: Context) -> list[CheckDefinition]:
+    """The checks with which the preflight of the whole plan begins. `plan-can-finish` only follows the order, because other checks show the rest.
+
+    That one only warns if the plan converts no node. What is unassigned keeps no app from moving once Talos exists, or if the operator ends K3s after
+    a task with that check.
+    """
+    plan = context.plan
+    has_k3s = "source" in context.sides
+    converts_all = has_k3s and ends_k3s(plan, context)
+    is_task = has_k3s and any((task.method, task.text) == ("check", everything_is_assigned.id) for task in plan.tasks.values())
+    assigned = [replace(everything_is_assigned, blocks=converts_all and not context.has_target)] if converts_all or is_task else []
+    has_order = has_all_nodes(context) and (plan.k3s_machines or context.has_target)
+    order = [replace(plan_can_finish, run=prove, blocks=bool(plan.k3s_machines))] if has_order else []
+    if context.has_target:
+        return [*order, *assigned]
+    data = [replace(data_on_machines_is_in_the_plan, blocks=converts_all or plan.moves_at_once)] if plan.nodes else []
+    if data:
+        assigned = [replace(check, run=_assigned_beside_the_data) for check in assigned]
+    return [clusters_are_different, *order, *data, *assigned]
+
+
+def _assigned_beside_the_data(context: Context) -> CheckResult:
+    """Each object of K3s gets to Talos, or stays for a reason. Another check names the claims with data on the machines."""
+    return _judge_assignment(context, claims_on_machines(context))
+
+
+def has_all_nodes(context: Context) -> bool:
+    """Whether K3s answers, and no conversion has drained one of its nodes."""
+    return "source" in context.sides and not any(context.migration.reached(f"node/{name}", "drained") for name in context.plan.k3s_machines)
 
 
 def _applications_reach_talos(context: Context) -> CheckResult:

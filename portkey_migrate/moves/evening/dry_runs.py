@@ -40,7 +40,7 @@ def _unproven(context: Context, object_: str, what: str, fix: Fixes = "") -> Che
 # ---- objects ----
 
 
-@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#dry-runs", settled_by=("time",))
+@check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#dry-runs", probes=True)
 @of_each_app
 def copies_are_valid(context: Context) -> CheckResult:
     """In an all-at-once migration: in a dry run, K3s accepts each object as Talos will get it."""
@@ -101,7 +101,7 @@ class MakeBaselineNamespace(Step):
         return ok() if change.after is None and context.get(change.ref).deleting else super().verify(change, context)
 
 
-@check(real_case=_CASE, when="moving", reads=("source",), sources="facts/talos#pod-security", settled_by=("time",))
+@check(real_case=_CASE, when="moving", reads=("source",), sources="facts/talos#pod-security")
 @of_each_app
 def pods_pass_pod_security(context: Context) -> CheckResult:
     """In an all-at-once migration: in a dry run, K3s admits each Pod under the Pod Security that its namespace will have on Talos."""

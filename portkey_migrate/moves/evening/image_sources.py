@@ -35,7 +35,7 @@ _WEB_PORTS = (80, 443)
     real_case="test_day_before.py::test_each_refusal_ends_with_its_remedy",
     reads=("source",),
     sources="facts/kubernetes#image-pulls",
-    settled_by=("time",),
+    probes=True,
 )
 @of_each_app
 def images_outlive_k3s(context: Context) -> CheckResult:

@@ -1,29 +1,29 @@
-"""What later moves would refuse, and whether that stops the plan now. Each check says with `settled_by` whether its refusal lasts."""
+"""What later moves would refuse, and whether that stops the plan now. A check or its result says with `settled_by` whether a refusal lasts."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.errors import Blocked, MigrateError, Unreachable, Usage
 from portkey_migrate.core.findings import accepts, judged
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import App, Task
+from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.findings import Finding
-from portkey_migrate.core.model.results import LOSS, CheckResult, merged, skip, unknown
+from portkey_migrate.core.model.results import CheckResult, merged, skip, unknown
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.platform.provided import task_for_method
-from portkey_migrate.inspection.workloads.images import has_data
 from portkey_migrate.journal.rows import CheckRecord
-from portkey_migrate.machines.k3s.hosts import machine_firmware_fits
-from portkey_migrate.machines.k3s.local_data import WAITS_FOR_APPS
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.readiness.turns import Turn, turns_of_nodes
-from portkey_migrate.moves.readiness.walk import causes_of, refusal, walk
-from portkey_migrate.moves.subjects.entry_checks import run_check
+from portkey_migrate.moves.readiness.turns import Turn, turns_of_apps, turns_of_nodes
+from portkey_migrate.moves.readiness.walk import causes_of, checks_ahead, refusal, walk
+from portkey_migrate.moves.recipes.all_at_once import while_all_run
+from portkey_migrate.moves.subjects.entry_checks import run_checks
 from portkey_migrate.moves.subjects.subjects import Subjects
 
 ASK_DOCTOR = Fix(to_copy="migrate doctor")
+_NOT_CHECKED = "nodes-can-be-read"  # stands in a result in the place of a check
 
 
 @dataclass
@@ -35,26 +35,25 @@ class LookAhead:
 
     # ---- apps ----
 
-    def blockers(self, *, with_commits: bool = False) -> dict[str, list[CheckRecord]]:
+    def blockers(self) -> dict[str, list[CheckRecord]]:
         """The lasting refusals of each app whose move has not begun, by the objects of K3s alone. No request is sent to an app."""
-        settlers = {"commit"} if with_commits else set()
-        return {turn.subject.name: [] if self.subjects.recorded_method(turn.subject) else _blockers(turn, settlers) for turn in self._apps}
+        return {turn.subject.name: _lasting_refusals(turn, _is_told_by_objects) for turn in turns_of_apps(self.subjects.of_source())}
 
     def stranded(self) -> dict[str, CheckResult]:
         """The apps that have workloads on K3s and cannot move, each with its first refusal. An entry that selects nothing keeps nothing there."""
-        apps = read_assignment(self._source.phase_context("K3s")).apps
-        blockers = self.blockers(with_commits=True)
-        failed = {turn.subject.name: blockers[turn.subject.name] or _before_common_stop(turn) for turn in self._apps}
-        return {name: _with_causes(records[0]) for name, records in failed.items() if records and apps[name].workloads}
+        subjects = self.subjects.sharing_reads()
+        apps = read_assignment(subjects.phase_context("K3s")).apps
+        turns = (turn for turn in turns_of_apps(subjects) if apps[turn.subject.name].workloads)
+        failed = {turn.subject.name: _lasting_refusals(turn, _stops_the_plan) or _before_common_stop(turn) for turn in turns}
+        return {name: _with_causes(records[0]) for name, records in failed.items() if records}
 
-    @cached_property
-    def _source(self) -> Subjects:
-        return self.subjects.of_source()
+    # ---- tasks ----
 
-    @cached_property
-    def _apps(self) -> list[Turn]:
-        plan = self.subjects.plan
-        return [Turn(self._source, self._source.find(id_)) for id_ in plan.subjects() if isinstance(plan.entry(id_), App)]
+    def obstacles_of_tasks(self, but: str) -> Iterator[CheckResult]:
+        """The refusals of the checks that the other tasks run ahead. Finished tasks count too, because a copy is repeated when K3s changes."""
+        checks = [*checks_ahead(task) for name, task in self.subjects.plan.tasks.items() if f"task/{name}" != but]
+        records = run_checks(self.subjects.sharing_reads().phase_context("K3s"), "K3s", checks, lambda _: None)
+        return (_with_causes(record) for record in records if not record.result.passes)
 
     # ---- nodes ----
 
@@ -62,31 +61,24 @@ class LookAhead:
     def nodes(self) -> list[Turn]:
         return turns_of_nodes(self.subjects.sharing_reads(), self.repeated)
 
-    def has_begun(self, turn: Turn) -> bool:
-        return turn.subject.state != self.subjects.full_lifecycle(turn.subject).first
-
-    def lasting_results(self, but: str = "") -> Iterator[CheckRecord]:
-        """For each node except this subject, the checks whose refusal would last until its turn. A node that cannot be read is the last."""
-        for turn in (turn for turn in self.nodes if turn.subject.id != but and not self.has_begun(turn)):
-            try:
-                _require_access(turn)
-                yield from map(self._with_missing_task, walk(turn, lambda check: check.is_lasting))
-            except (Unreachable, Usage) as error:
-                yield self._not_checked(turn, error)
-                return
-
     def obstacles(self, but: str) -> Iterator[CheckResult]:
-        """Those that fail, for `plan-can-finish`."""
-        for record in (record for record in self.lasting_results(but) if not record.result.passes or ASK_DOCTOR in record.result.fixes):
-            where = "" if record.subject == "K3s" else f"the plan stops at {record.subject}: "
-            yield self.weighed(replace(record, result=_with_causes(record).changed(message=where + record.result.message)))
+        """For each node except this subject, the refusals that would last until its turn. A node that cannot be read is the last."""
+        for turn in (turn for turn in self.nodes if turn.subject.id != but and not turn.has_begun):
+            try:
+                require_access(turn)
+                records = [record for record in walk(turn, lambda check: check.is_lasting) if _lasts(record)]
+            except (Unreachable, Usage) as error:
+                yield _with_causes(not_checked(turn, error))
+                return
+            for record in map(self.with_missing_task, records):
+                result = _with_causes(record).changed(message=f"the plan stops at {record.subject}: {record.result.message}")
+                yield self.weighed(replace(record, result=result))
 
     def for_each_node(self, check: str) -> CheckResult:
         """One check of a conversion, for all nodes that are still to be converted."""
         results = []
-        for turn in (turn for turn in self.nodes if not self.has_begun(turn)):
-            records = walk(turn, lambda other: other.id == check)
-            results += [self._with_missing_task(record).result for record in records if not waits_for_apps(turn, record)]
+        for turn in (turn for turn in self.nodes if not turn.has_begun):
+            results += [self.with_missing_task(record).result for record in walk(turn, lambda other: other.id == check)]
         return merged(results, skip("an earlier item of the plan resolves it"))
 
     def weighed(self, record: CheckRecord) -> CheckResult:
@@ -94,43 +86,28 @@ class LookAhead:
         plan = self.subjects.plan
         result = record.result
         finding = Finding(record.subject, "later-machine", record.check)
-        if result.passes or plan.moves_at_once or record.subject == "K3s":
+        if result.passes or plan.moves_at_once:
             return result
         if not plan.phase_of(record.subject):
             return result.changed(verdict="warn")
-        return result if LOSS in result.values and not accepts(plan, finding) else judged(plan, [finding], result)
+        return result if result.loss and not accepts(plan, finding) else judged(plan, [finding], result)
 
-    def topic_of_doctor(self, turn: Turn, error: MigrateError) -> str:
-        """Where `migrate doctor` reports why a node cannot be read."""
-        is_vm = bool(self.subjects.plan.nodes[turn.subject.name].vm)
-        return "Proxmox" if is_vm and not isinstance(error, _NoAccess) else f"machine {turn.subject.name}"
-
-    def _with_missing_task(self, record: CheckRecord) -> CheckRecord:
+    def with_missing_task(self, record: CheckRecord) -> CheckRecord:
         """A refusal that only a task can settle gets the line for that task, if the plan lacks it."""
-        methods = registry.check_by_id(record.check).settled_by_tasks if record.result.verdict == "block" else ()
+        check = registry.CHECKS.get(record.check)
+        methods = check.settled_by_tasks if check is not None and record.result.verdict == "block" else ()
         if not methods or task_for_method([*self.subjects.plan.tasks.values()], methods[0]):
             return record
         fix = [FileEdit(f"add this line to the phase of {record.subject}, before that item:"), FileEdit(to_copy=f"- {{ task: {methods[0]} }}")]
         return replace(record, result=record.result.changed(fix=fix))
-
-    def _not_checked(self, turn: Turn, error: MigrateError) -> CheckRecord:
-        """The result for nodes that cannot be read. Releases have given it the id of one check."""
-        why = ": ".join(filter(None, ("the nodes were not checked", error.what, error.why)))
-        result = unknown(why, ASK_DOCTOR)
-        return CheckRecord("K3s", machine_firmware_fits.id, result.caused_by(self.topic_of_doctor(turn, error)), self.subjects.ports.clock.now())
-
-
-def waits_for_apps(turn: Turn, record: CheckRecord) -> bool:
-    """Whether a check refuses only because of data that earlier apps take along."""
-    return bool(turn.leaving_apps) and WAITS_FOR_APPS in record.result.values
 
 
 class _NoAccess(Unreachable):
     """The survey of a machine has failed."""
 
 
-def _require_access(turn: Turn) -> None:
-    """Each check of the hardware would report a failed survey again. `walk` reports a node that K3s lacks."""
+def require_access(turn: Turn) -> None:
+    """Raises if the survey of a node has failed, which each check of the hardware would report again. `walk` reports a node that K3s lacks."""
     with suppress(Unreachable, Blocked):  # a single lost reply
         _ = turn.context
     with suppress(Blocked):
@@ -139,13 +116,39 @@ def _require_access(turn: Turn) -> None:
             raise _NoAccess(machine.hardware.unread)
 
 
-def _blockers(turn: Turn, settlers: set[str]) -> list[CheckRecord]:
-    """The refusals that nothing else than `settlers` can settle."""
+def not_checked(turn: Turn, error: MigrateError) -> CheckRecord:
+    """The result for a node that cannot be read, and for the later ones. Its cause is the topic under which `migrate doctor` says why."""
+    name = turn.subject.name
+    topic = "Proxmox" if turn.subjects.plan.nodes[name].vm and not isinstance(error, _NoAccess) else f"machine {name}"
+    why = ": ".join(filter(None, ("the nodes were not checked", error.what, error.why)))
+    return CheckRecord("K3s", _NOT_CHECKED, unknown(why, ASK_DOCTOR).caused_by(topic), turn.subjects.ports.clock.now())
+
+
+def _is_told_by_objects(check: CheckDefinition) -> bool:
+    return check.blocks and not check.settled_by and not check.probes
+
+
+def _stops_the_plan(check: CheckDefinition) -> bool:
+    """Of an app. A check that needs Talos asks for what earlier tasks, nodes and apps can still bring there."""
+    return "time" not in check.settled_by and not check.waits_for_target
+
+
+def _lasts(record: CheckRecord) -> bool:
+    return not record.result.passes and record.result.settled_by != "time"
+
+
+def _lasting_refusals(turn: Turn, is_wanted: Callable[[CheckDefinition], bool]) -> list[CheckRecord]:
+    """The refusals of an app whose move has not begun. If its move cannot be planned with Talos as it is now, K3s alone decides."""
+    subjects = turn.subjects
+    if subjects.recorded_method(turn.subject):
+        return []
     try:
-        turn.subjects.method(turn.subject).forward(turn.subjects.entry(turn.subject), turn.context.subject_inventory)
+        subjects.method(turn.subject).forward(subjects.entry(turn.subject), turn.context.subject_inventory)
     except Blocked as error:
+        if subjects.phase_context("K3s").has_target:
+            return _lasting_refusals(Turn(subjects.of_source(), turn.subject), _is_told_by_objects)
         return [refusal(turn, error)]
-    return [record for record in walk(turn, lambda check: check.blocks and settlers.issuperset(check.settled_by)) if not record.result.passes]
+    return [record for record in walk(turn, is_wanted) if _lasts(record)]
 
 
 def _before_common_stop(turn: Turn) -> list[CheckRecord]:
@@ -156,18 +159,10 @@ def _before_common_stop(turn: Turn) -> list[CheckRecord]:
     if not is_next:
         return []
     now = replace(turn, is_now=True)
-    return [record for record in (*walk(now), *_while_all_run(now)) if not record.result.passes]
-
-
-def _while_all_run(turn: Turn) -> Iterator[CheckRecord]:
-    """The preparation can be days old. These checks are not on the arrow to the stop, because an app can be unready once another one is down."""
-    if any(turn.subjects.reached(f"app/{name}", "quiesced") for name in turn.subjects.plan.apps):
-        return
+    records = [*walk(now)]
     with suppress(Blocked):  # `walk` reports it
-        context = turn.context
-        needs_its_passwords = context.inventory is not None and has_data(context.inventory)
-        for id_ in ("source-is-serving", *(["secret-generator-is-quiet"] if needs_its_passwords else [])):
-            yield run_check(context, turn.subject.id, registry.check_by_id(id_), context.now(), lambda _: None)
+        records += run_checks(now.context, app.id, [*map(registry.check_by_id, while_all_run(now.context))], lambda _: None)
+    return [record for record in records if not record.result.passes]
 
 
 def _with_causes(record: CheckRecord) -> CheckResult:

@@ -1,90 +1,44 @@
-"""The checks of `migrate preflight` for the whole plan: those of K3s, of each app and of each node, and the commits for which tasks wait."""
+"""The checks of `migrate preflight` for the whole plan: one loop over its turns, in which each cause is shown once."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
 
-from portkey_migrate.apps.objects.k3s_credentials import no_k3s_credential_is_stored
-from portkey_migrate.apps.platform.identity import clusters_are_different
-from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Task
-from portkey_migrate.core.model.results import ACCEPTED, CheckResult, merged, skip, warn
-from portkey_migrate.inspection.platform.planned_copy import has_copy_task, is_platform_copied
+from portkey_migrate.core.model.results import merged
 from portkey_migrate.journal.rows import CheckRecord
-from portkey_migrate.machines.k3s.local_data import claims_on_machines, data_on_machines_is_in_the_plan
 from portkey_migrate.moves import registry
-from portkey_migrate.moves.checks.whole_plan import ends_k3s, everything_is_assigned, judge_assignment, plan_can_finish
+from portkey_migrate.moves.checks.whole_plan import checks_of_k3s, has_all_nodes
 from portkey_migrate.moves.methods import METHODS
-from portkey_migrate.moves.order.proof import prove
-from portkey_migrate.moves.readiness.look_ahead import ASK_DOCTOR, LookAhead, waits_for_apps
-from portkey_migrate.moves.readiness.turns import Turn
-from portkey_migrate.moves.readiness.walk import causes_of, walk
-from portkey_migrate.moves.recipes.all_at_once import BEGIN
+from portkey_migrate.moves.readiness.look_ahead import LookAhead, not_checked, require_access
+from portkey_migrate.moves.readiness.turns import Turn, turns_of_apps, turns_of_tasks
+from portkey_migrate.moves.readiness.walk import causes_of, checks_ahead, walk
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.subjects.entry_checks import run_checks
 from portkey_migrate.moves.subjects.subjects import Subjects
-from portkey_migrate.traffic.policies_on_talos import platform_policies_fit_talos
+
+_K3S = "K3s"  # the subject of the results that concern the whole plan
 
 
 def of_turn(turn: Turn, timed_out: set[str] | None = None) -> list[CheckRecord]:
     """The checks of a next move. For an app that runs on Talos, also how much was written there."""
     subjects = turn.subjects
-    records = [*walk(turn, timed_out=set() if timed_out is None else timed_out)]
+    records = [*walk(turn, timed_out=timed_out)]
     if turn.subject.serves != "target" or turn.subject.state in subjects.full_lifecycle(turn.subject).one_way:
         return records
     return [*records, *filter(None, [written.measure(subjects, turn.subject, subjects.context(turn.subject))])]
 
 
 def of_plan(subjects: Subjects) -> list[CheckRecord]:
-    """Until Talos is known, the apps get the checks that K3s alone can answer."""
-    plan = subjects.plan
-    context = subjects.phase_context("K3s")
-    timed_out = set[str]()
-    of_apps = []
-    for name in plan.apps:
-        of_apps += of_turn(Turn(subjects, subjects.find(f"app/{name}")), timed_out)
-    has_k3s = "source" in context.sides
-    is_whole = has_k3s and not any(subjects.reached(f"node/{name}", "drained") for name in plan.k3s_machines)
-    records = run_checks(context, "K3s", _checks_of_k3s(context, is_whole=is_whole), lambda _: None)
+    """The results for K3s, the apps, the nodes and the tasks. Until Talos is known, the apps get the checks that K3s alone can answer."""
     ahead = LookAhead(subjects, _repeated_tasks(subjects))
-    is_early = is_whole and bool(plan.k3s_machines)
-    if has_k3s and has_copy_task(plan.tasks.values()) and not is_platform_copied(context):
-        records += run_checks(context, "K3s", [platform_policies_fit_talos, no_k3s_credential_is_stored], lambda _: None)
-    if is_early:
-        records += _of_all_nodes(ahead)
-    if is_early and plan.moves_at_once and not _lacks_access(records):
-        records += _of_the_downtime(context, [*records, *of_apps])
-    records += of_apps
-    if not _lacks_access(records):
-        records += _at_their_turns(ahead, records, has_k3s=has_k3s, without_lasting=is_early)
-    return [*records, *(_awaited_commits(subjects) if has_k3s else ())]
-
-
-def _checks_of_k3s(context: Context, *, is_whole: bool) -> list[CheckDefinition]:
-    """`plan-can-finish` only follows the order here, because other checks show the rest. It only warns if the plan converts no node.
-
-    What is unassigned keeps no app from moving once Talos exists, or if the operator ends K3s after a task with that check.
-    """
-    plan = context.plan
-    has_k3s = "source" in context.sides
-    converts_all = has_k3s and ends_k3s(plan, context)
-    is_task = has_k3s and any((task.method, task.text) == ("check", everything_is_assigned.id) for task in plan.tasks.values())
-    assigned = [replace(everything_is_assigned, blocks=converts_all and not context.has_target)] if converts_all or is_task else []
-    order = [replace(plan_can_finish, run=prove, blocks=bool(plan.k3s_machines))] if is_whole and (plan.k3s_machines or context.has_target) else []
-    if context.has_target:
-        return [*order, *assigned]
-    data = [replace(data_on_machines_is_in_the_plan, blocks=converts_all or plan.moves_at_once)] if plan.nodes else []
-    if data:
-        assigned = [replace(check, run=_assigned_beside_the_data) for check in assigned]
-    return [clusters_are_different, *order, *data, *assigned]
-
-
-def _assigned_beside_the_data(context: Context) -> CheckResult:
-    """Each object of K3s gets to Talos, or stays for a reason. Another check names the claims with data on the machines."""
-    return judge_assignment(context, claims_on_machines(context))
+    context = subjects.phase_context(_K3S)
+    preflight = _Preflight(ahead, context, run_checks(context, _K3S, checks_of_k3s(context), lambda _: None))
+    for turn in (*turns_of_apps(subjects), *ahead.nodes, *turns_of_tasks(subjects)):
+        preflight.add(turn)
+    return preflight.merged()
 
 
 def _repeated_tasks(subjects: Subjects) -> list[Task]:
@@ -92,81 +46,95 @@ def _repeated_tasks(subjects: Subjects) -> list[Task]:
     return [task for task in done if METHODS[task.method].expires_after or METHODS[task.method].expiry_checks]
 
 
-def _lacks_access(records: Sequence[CheckRecord]) -> bool:
-    return any(ASK_DOCTOR in record.result.fixes for record in records)
+@dataclass
+class _Preflight:
+    """The results of the turns so far."""
 
+    ahead: LookAhead
+    context: Context  # of the whole plan
+    records: list[CheckRecord]
+    for_their_turns: list[tuple[Turn, CheckRecord]] = field(default_factory=list)  # the results of nodes that stop no other subject
+    timed_out: set[str] = field(default_factory=set)  # as for `run_check`
+    reaches_nodes: bool = True
 
-def _of_all_nodes(ahead: LookAhead) -> Iterator[CheckRecord]:
-    """One result for each lasting check. It offers no line for `later-machine`, which would not help the node whose turn it is."""
-    for id_, records in grouped((record.check, record) for record in ahead.lasting_results()).items():
-        results = []
-        for record in records:
-            result = record.result
-            weighed = ahead.weighed(record)
-            if result.verdict == "warn" and not registry.check_by_id(id_).warns_ahead:
-                result = skip(result.message)
-            elif weighed.verdict != result.verdict:
-                result = weighed.changed(fix=result.fixes)
-            results.append(result)
-        yield replace(records[0], subject="K3s", result=merged(results, results[0]))
+    def add(self, turn: Turn) -> None:
+        """Runs the checks of a turn. The results of the others are of use without access to the machines."""
+        if turn.subject.kind == "app":
+            self.records += of_turn(turn, self.timed_out)
+        elif turn.subject.kind == "task":
+            self.records += self._of_task(turn)
+        elif self.reaches_nodes:
+            try:
+                self._add_node(turn)
+            except (Unreachable, Usage) as error:
+                record = not_checked(turn, error)
+                self.records.append(record if self._is_before_conversions else replace(record, result=record.result.changed(verdict="warn")))
+                self.reaches_nodes = False
 
+    def merged(self) -> list[CheckRecord]:
+        """One result of each check for the whole plan, and then those of single subjects. That one stands for a task that waits for its check."""
+        for turn, record in self.for_their_turns:
+            if self._is_new(record):
+                self.records.append(record if self.context.plan.moves_at_once or turn.is_due or record.result.passes else _as_warning(record))
+        by_check = grouped((record.check, record) for record in self.records if record.subject == _K3S)
+        of_k3s = (replace(alike[0], result=merged((record.result for record in alike), alike[0].result)) for alike in by_check.values())
+        others = (record for record in self.records if record.subject != _K3S)
+        return [*of_k3s, *(record for record in others if not (record.subject.startswith("task/") and record.check in by_check))]
 
-def _of_the_downtime(context: Context, shown: Sequence[CheckRecord]) -> list[CheckRecord]:
-    """The lasting checks that `begin-downtime` has beside those of the conversions."""
-    items = BEGIN.forward(Task(BEGIN.name, BEGIN.name), None)["done"]
-    ran = {record.check for record in shown}
-    checks = (registry.check_of(item) for item in items if isinstance(item, Check) and not item.for_each_node and item.check not in ran)
-    return run_checks(context, "K3s", [check for check in checks if check.is_lasting], lambda _: None)
+    @property
+    def _is_before_conversions(self) -> bool:
+        return bool(self.context.plan.k3s_machines) and has_all_nodes(self.context)
 
+    def _add_node(self, turn: Turn) -> None:
+        """What stops the first conversion concerns the whole plan. Only that is shown for a node that is in no phase."""
+        is_unchanged = "source" in self.context.sides and not turn.has_begun
+        stops_plan = is_unchanged and self._is_before_conversions
+        is_planned = self.context.plan.phase_of(turn.subject.id) and (is_unchanged or not turn.before)
+        if stops_plan:
+            require_access(turn)
+        elif not is_planned:
+            return
+        for record in walk(turn if is_unchanged else replace(turn, is_now=True)):
+            check = registry.CHECKS.get(record.check)
+            if stops_plan and (check is None or check.is_lasting) and record.result.settled_by != "time":
+                if not self._has_cause(record):
+                    self.records.append(self._for_whole_plan(record))
+            elif is_planned:
+                self.for_their_turns.append((turn, record))
 
-def _at_their_turns(ahead: LookAhead, shown: Sequence[CheckRecord], *, has_k3s: bool, without_lasting: bool) -> list[CheckRecord]:
-    """What else each conversion would refuse, and what the plan accepts for it. A cause that is shown already is left out."""
-    plan = ahead.subjects.plan
-    known = set[str]().union(*(causes_of(record) for record in shown if not record.result.passes))
-    accepted = set[str]().union(*(record.result.values.get(ACCEPTED, ()) for record in shown))
+    def _for_whole_plan(self, record: CheckRecord) -> CheckRecord:
+        """A lasting result of a node. It offers no line for `later-machine`, which would not help the node whose turn it is."""
+        result = self.ahead.with_missing_task(record).result
+        weighed = self.ahead.weighed(record)
+        if result.verdict == "warn" and not registry.check_by_id(record.check).warns_ahead:
+            result = result.changed(verdict="skip", fix=())
+        elif weighed.verdict != result.verdict:
+            result = weighed.changed(fix=result.fixes)
+        return replace(record, subject=_K3S, result=result)
 
-    def is_open(check: CheckDefinition) -> bool:
-        return not (without_lasting and check.is_lasting) and known.isdisjoint((check.id, *check.causes))
-
-    found: list[CheckRecord] = []
-    for turn in (turn for turn in ahead.nodes if plan.phase_of(turn.subject.id)):
-        is_unchanged = has_k3s and not ahead.has_begun(turn)
-        if turn.before and not is_unchanged:
-            continue
-        blocks = plan.moves_at_once or turn.is_due
-        try:
-            for record in walk(turn, is_open) if is_unchanged else walk(replace(turn, is_now=True)):
-                result = record.result
-                is_new = not accepted.issuperset(result.values.get(ACCEPTED, ())) if result.passes else known.isdisjoint(causes_of(record))
-                is_repeated = any((other.check, other.result.message) == (record.check, result.message) for other in found)
-                if is_new and not is_repeated and not waits_for_apps(turn, record):
-                    found.append(record if blocks or result.passes else _as_warning(record))
-        except (Unreachable, Usage) as error:  # the results of the apps are of use without access to the machines
-            why = ": ".join(filter(None, ("this node and the later ones were not fully checked", error.what, error.why)))
-            result = warn(why).caused_by(ahead.topic_of_doctor(turn, error))
-            return [*found, CheckRecord(turn.subject.id, plan_can_finish.id, result, ahead.subjects.ports.clock.now())]
-    return found
-
-
-def _awaited_commits(subjects: Subjects) -> Iterator[CheckRecord]:
-    """The failed checks of the tasks that wait for a commit in Git. They are shown early, so that one commit can settle all of them.
-
-    A volume that changes its node on K3s needs one if its Pods select the old node.
-    """
-    for name, task in subjects.plan.tasks.items():
-        is_relocation = task.destination is not None and task.destination.side == "source"
-        if (task.method == "check" or is_relocation) and not subjects.reached(f"task/{name}", "done"):
-            turn = Turn(subjects, subjects.find(f"task/{name}"), is_now=True)
-            records = walk(turn, _is_about_the_destination if is_relocation else _waits_for_a_commit)
+    def _of_task(self, turn: Turn) -> Iterator[CheckRecord]:
+        """The checks that its recipe runs ahead, and the refusals that wait for a commit in Git, so that one commit can settle all of them."""
+        task = self.context.plan.tasks[turn.subject.name]
+        if "source" not in self.context.sides:
+            return
+        checks = [check for check in checks_ahead(task) if self.reaches_nodes or "hosts" not in check.reads]
+        yield from run_checks(self.context, _K3S, checks, lambda _: None)
+        if task.method == "check" or (task.destination is not None and task.destination.side == "source"):
+            records = walk(turn, lambda check: "commit" in check.settled_by)
             yield from (_as_warning(record) for record in records if not record.result.passes)
 
+    def _has_cause(self, record: CheckRecord) -> bool:
+        """Whether the refusal of an app or of another check stands for this one."""
+        others = (other for other in self.records if other.check != record.check or other.subject.startswith("app/"))
+        return not record.result.passes and any(causes_of(record) & causes_of(other) for other in others if not other.result.passes)
 
-def _waits_for_a_commit(check: CheckDefinition) -> bool:
-    return check.for_tasks and "commit" in check.settled_by
-
-
-def _is_about_the_destination(check: CheckDefinition) -> bool:
-    return check.id == "volumes-can-change-machines"
+    def _is_new(self, record: CheckRecord) -> bool:
+        """Whether a result of a node has an accepted line, or a cause and a remedy, that no earlier one has."""
+        if record.result.passes:
+            accepted = {*other.result.accepted for other in self.records}
+            return not accepted.issuperset(record.result.accepted)
+        alike = (other for other in self.records if other.check == record.check and other.result.verdict not in ("ok", "skip"))
+        return not self._has_cause(record) and all(other.result.fixes != record.result.fixes for other in alike)
 
 
 def _as_warning(record: CheckRecord) -> CheckRecord:

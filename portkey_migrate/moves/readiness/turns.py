@@ -6,11 +6,11 @@ from functools import cached_property
 from itertools import chain
 from typing import Any
 
-from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.shared_context import SharedContext
 from portkey_migrate.core.model import PhaseItem, Task
+from portkey_migrate.core.model.results import Settler
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.pods import apps_of_pod
 from portkey_migrate.inspection.nodes.k3s_servers import address_of
@@ -40,11 +40,15 @@ class Turn:
         """Whether only tasks and preparations come before."""
         return not (self._earlier("app") or self._earlier("node"))
 
-    def can_decide(self, check: CheckDefinition) -> bool:
-        """Whether no earlier app or node can change the result of a check. For an earlier task, `run_check` says that it waits."""
+    @property
+    def has_begun(self) -> bool:
+        return self.subject.state != self.subjects.full_lifecycle(self.subject).first
+
+    def comes_after(self, *settlers: Settler) -> bool:
+        """Whether an app, a node or a drain among these settlers comes before. For an earlier task, `run_check` says that a check waits."""
         nodes = self._earlier("node")
         earlier = {"app": self.leaving_apps, "node": nodes, "drain": nodes.intersection(self.subjects.plan.k3s_machines)}
-        return not any(earlier.get(settler) for settler in check.settled_by)
+        return any(earlier.get(settler) for settler in settlers)
 
     @cached_property
     def context(self) -> Context:
@@ -72,6 +76,16 @@ class Turn:
         """The names of the earlier subjects of a kind. A preparation leaves an app where it is."""
         subjects = (item.subject for item in self.before if item.to != "prepared")
         return {subject.removeprefix(f"{kind}/") for subject in subjects if subject.startswith(f"{kind}/")}
+
+
+def turns_of_apps(subjects: Subjects) -> list[Turn]:
+    return [Turn(subjects, subjects.find(f"app/{name}")) for name in subjects.plan.apps]
+
+
+def turns_of_tasks(subjects: Subjects) -> list[Turn]:
+    """Those of the tasks that are not done."""
+    ids = (f"task/{name}" for name in subjects.plan.tasks)
+    return [Turn(subjects, subjects.find(id_), is_now=True) for id_ in ids if not subjects.reached(id_, "done")]
 
 
 def turns_of_nodes(subjects: Subjects, repeated: Sequence[Task] = ()) -> list[Turn]:

@@ -8,10 +8,12 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check
+from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.moves import kinds, registry
+from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.readiness.turns import Turn
 from portkey_migrate.moves.subjects.entry_checks import run_check
 
@@ -31,8 +33,16 @@ def walk(turn: Turn, is_wanted: Callable[[CheckDefinition], bool] = lambda _: Tr
         return
     now = context.now()
     for check in _next_checks(turn, context):
-        if turn.can_decide(check) and is_wanted(check):
-            yield run_check(turn.later_context if check.foresees else context, subject.id, check, now, lambda _: None, timed_out=timed_out)
+        if is_wanted(check) and not turn.comes_after(*check.settled_by):
+            record = run_check(turn.later_context if check.foresees else context, subject.id, check, now, lambda _: None, timed_out=timed_out)
+            if record.result.settled_by is None or not turn.comes_after(record.result.settled_by):
+                yield record
+
+
+def checks_ahead(task: Task) -> list[CheckDefinition]:
+    """The checks inside the recipe of a task that also run before its turn."""
+    items = METHODS[task.method].forward(task, None)["done"] if task.method in METHODS else ()
+    return [registry.check_of(item) for item in items if isinstance(item, Check) and item.runs_ahead]
 
 
 def refusal(turn: Turn, error: Blocked) -> CheckRecord:

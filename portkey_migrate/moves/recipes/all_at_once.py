@@ -17,6 +17,7 @@ from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.workloads.scalers import resume_scalers
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.apps.workloads.usb_node import select_usb_node
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Check, Confirm, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory, Task
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
@@ -24,6 +25,7 @@ from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.exports.steps import ExportObjects
 from portkey_migrate.data.volumes.host_path_fence import fence_host_paths
+from portkey_migrate.inspection.workloads.images import has_data
 from portkey_migrate.machines.proxmox.usb import carry_to_k3s, carry_to_talos
 from portkey_migrate.moves.evening.dry_runs import MakeBaselineNamespace
 from portkey_migrate.moves.evening.pulls import ask_registries, try_pulls
@@ -54,13 +56,14 @@ def _begin(task: Task, inventory: None) -> Recipe:
     )
     return {
         "done": [
-            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod", "exports-are-elsewhere")),
+            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod")),
+            Check("exports-are-elsewhere", runs_ahead=True),
             *(Check(id_, for_each_node=True) for id_ in STOPPED.checks_before("detached")),  # while all apps still run
-            *map(Check, ("talos-gets-the-options", "talos-gets-the-registries", "talos-disks-have-room")),
+            *(Check(id_, runs_ahead=True) for id_ in ("talos-gets-the-options", "talos-gets-the-registries", "talos-disks-have-room")),
             *map(Check, ("talos-kernel-suffices", "copies-are-valid", "pods-pass-pod-security", "images-outlive-k3s")),
             *downloads(task),
-            Check("addresses-are-kept"),
-            Check("names-outlast-k3s"),
+            Check("addresses-are-kept", runs_ahead=True),
+            Check("names-outlast-k3s", runs_ahead=True),
             Check("names-lead-to-talos"),
             Check("downtime-is-within-limit"),
             Confirm(question, typed=True),
@@ -68,6 +71,14 @@ def _begin(task: Task, inventory: None) -> Recipe:
             Check("no-data-ends-with-a-pod"),
         ]
     }
+
+
+def while_all_run(context: Context) -> list[str]:
+    """The checks of an app whose preparation can be days old. No arrow to its stop has them, as it can be unready once another app is down."""
+    if any(context.migration.reached(f"app/{name}", "quiesced") for name in context.plan.apps):
+        return []
+    needs_its_passwords = context.inventory is not None and has_data(context.inventory)
+    return ["source-is-serving", *(["secret-generator-is-quiet"] if needs_its_passwords else [])]
 
 
 def _export(task: Task, inventory: None) -> Recipe:

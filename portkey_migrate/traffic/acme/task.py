@@ -165,7 +165,7 @@ def _copy(task: Task, inventory: CopiedObjects | None) -> Recipe:
     hosts = [key.name for key in keys if key.kind == _HOST]
     question = f"Traefik on Talos restarts to read the certificates from K3s, which interrupts {listed(hosts)} for a few seconds. Continue?"
     steps = [CopyCertificates(*key) for key in keys if key.kind != _HOST]
-    return {"done": [Check("traefik-certificates-can-move"), *([Confirm(question)] if hosts else []), *steps]}
+    return {"done": [Check("traefik-certificates-can-move", runs_ahead=True), *([Confirm(question)] if hosts else []), *steps]}
 
 
 CERTIFICATES_TASK = Method(

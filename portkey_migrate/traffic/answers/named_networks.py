@@ -79,7 +79,7 @@ def explain_refusal(before: int, now: int, context: Context, side: str = "target
     real_case="test_other_networks.py::test_settings_that_name_the_networks_of_k3s",
     needs_target=False,
     sources="facts/kubernetes#connections-between-clusters",
-    settled_by=("time",),
+    probes=True,
 )
 def app_trusts_the_new_proxies(context: Context) -> CheckResult:
     """No setting of the app, such as its trusted proxies, names the Pod or Service CIDR of K3s without that of Talos."""

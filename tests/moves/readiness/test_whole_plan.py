@@ -20,7 +20,7 @@ PLAN = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), NODES, {}, {}, PHAS
 def context(clusters, monkeypatch):
     """The machines are tested in tests/homes."""
     monkeypatch.setattr(local_data, "k3s_machines", lambda _: ())
-    ahead = SimpleNamespace(stranded=dict, obstacles=lambda **_: ())
+    ahead = SimpleNamespace(stranded=dict, obstacles=lambda **_: (), obstacles_of_tasks=lambda **_: ())
     context = clusters.context()
     context.plan, context.node = PLAN, NODES["metal0"]
     context.migration.ahead = lambda: ahead

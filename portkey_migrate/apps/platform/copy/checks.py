@@ -57,9 +57,10 @@ def platform_can_be_copied(context: Context) -> CheckResult:
     fates = read_fates(context)
     workloads = sorted(key for key in fates.to_copy if key.kind in BUILT_IN)
     results = [*_undecided(fates), *_left_operators(fates), *_gated_kinds(fates, context), *_permissions(fates, context)]
-    for key in workloads if not is_platform_copied(context) or context.subject == _SUBJECT else ():
+    is_ahead = context.subject == _SUBJECT or not is_platform_copied(context)
+    for key in workloads if is_ahead else ():
         results += [*_directories(key, fates, context), *_nodes(key, fates, context), *_volumes(key, fates, context), *_images(key, context)]
-    if context.subject == _SUBJECT and context.clusters_run_together and may_repeat(context):
+    if is_ahead and context.clusters_run_together and may_repeat(context):
         results += conflicts(fates, read_cluster(context, "target"), context)
     copied = [component for component in fates.components if component.way is Way.COPIED]
     result = worst_of(results, ok(f"{count(len(copied), 'component')} and {count(len(fates.to_copy), 'object')} can be copied"))

@@ -139,9 +139,12 @@ def _in_order(keys: Iterable[ObjectKey]) -> tuple[str, ...]:
     return tuple(map(str, sorted(keys, key=lambda key: (place(key), key))))
 
 
+_CHECKS = [Check(id_, runs_ahead=True) for id_ in ("platform-policies-fit-talos", "no-k3s-credential-is-stored", "platform-can-be-copied")]
+
+
 def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
     if found is None:  # to read the recipe without asking a cluster. The task needs an administrator, so the printed roles get nothing for it
-        return {"done": [Check("platform-can-be-copied")]}
+        return {"done": [*_CHECKS]}
     first, later = ([key for key in map(ObjectKey.parse, names) if key != COREFILE] for names in (found.objects, found.later))
     keys = [*first, *later]
     with_pods = {key.namespace for key in keys if key.kind in BUILT_IN}
@@ -162,7 +165,7 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
     ]
     return {
         "done": [
-            Check("platform-can-be-copied"),
+            *_CHECKS,
             *((MakeNamespaceOfComponents if name in with_pods else MakeNamespace)(name) for name in namespaces),
             *with_state(copies, state),
             *_waits(later),

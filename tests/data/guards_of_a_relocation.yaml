@@ -1,5 +1,6 @@
 # Each guard of a move that copies volumes, and what a relocation does about it. `test_guards_of_a_relocation.py` fails for a guard that is in
-# neither part, so decide here whether a new one concerns a volume that changes its node. Guards that both have by the same name are not listed.
+# neither part, so decide here whether it concerns a volume that changes its node. A new check can wait for its release. Guards that both have by
+# the same name are not listed.
 
 # The guard or the step of a relocation, and those of a move whose work it does.
 replaced:

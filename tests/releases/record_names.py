@@ -11,11 +11,23 @@ from pathlib import Path
 from tests.releases.stored_names import stored_names
 
 HERE = Path(__file__).parent
+CHANGELOG = HERE.parents[1] / "CHANGELOG.md"
 COMMAND = ".venv/bin/python -m tests.releases.record_names"
 
 
 def record_files(folder=HERE):
     return sorted([*folder.glob("*/names.json"), *folder.glob("added_names/*.json")])
+
+
+def new_checks():
+    """The ids of the checks that no record has."""
+    return {what.removeprefix("check ") for what in unrecorded(stored_names()) if what.startswith("check ")}
+
+
+def due_names(changelog):
+    """The names that need a record. A check has no stored field, so its id needs one only in a release, whose changelog has nothing unreleased."""
+    is_release = "\n## Unreleased\n" not in changelog
+    return {what: names for what, names in stored_names().items() if is_release or not what.startswith("check ")}
 
 
 def unrecorded(todays, folder=HERE):
@@ -39,5 +51,5 @@ def record_additions(todays, folder=HERE):
 
 
 if __name__ == "__main__":
-    written = record_additions(stored_names())
+    written = record_additions(due_names(CHANGELOG.read_text()))
     sys.stdout.write(f"Commit {written} with the change.\n" if written else "Every stored name is recorded.\n")

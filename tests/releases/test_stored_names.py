@@ -9,7 +9,7 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.recorded import stored_items
-from tests.releases.record_names import COMMAND, record_additions, record_files, unrecorded
+from tests.releases.record_names import CHANGELOG, COMMAND, due_names, record_additions, record_files, unrecorded
 from tests.releases.stored_names import breaks, earlier_names, records, stored_names
 
 
@@ -19,8 +19,14 @@ def test_names_of_a_release_are_still_known(path):
 
 
 def test_every_stored_name_is_in_a_record():
-    missing = sorted(unrecorded(stored_names()))
+    missing = sorted(unrecorded(due_names(CHANGELOG.read_text())))
     assert not missing, f"Run `{COMMAND}` and commit the file that it writes. These are new, or have a new field or state: {', '.join(missing)}"
+
+
+@pytest.mark.parametrize(("heading", "is_due"), [("Unreleased", False), ("0.9.0", True)])
+def test_id_of_a_check_needs_its_record_only_in_a_release(heading, is_due):
+    due = due_names(f"# Changelog\n\n## {heading}\n")
+    assert ("check plan-can-finish" in due, "step scale" in due) == (is_due, True)
 
 
 def test_new_names_and_fields_are_recorded_once_and_leave_earlier_records_alone(tmp_path):

@@ -1,5 +1,5 @@
 # The guards that must stop each arrow (TRIGGER SOURCE DEST). test_guards.py makes each one fail, and fires the trigger.
-# A new check is needed here only if it is in more than one list of moves/state_machines/, or also in a recipe.
+# A check is needed here from its first release on, and only if it is in more than one list of moves/state_machines/, or also in a recipe.
 # Removing a line gives up a protection: say why in the commit.
 app:
   advance planned prepared: &app-prepared >-

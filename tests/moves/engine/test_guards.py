@@ -27,6 +27,7 @@ from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
 from portkey_migrate.moves.triggers import back, finish, forward, phase, relocation, repeat, without_steps
 from portkey_migrate.moves.triggers.forward import Advance, rules_ahead
 from portkey_migrate.moves.triggers.model import Model
+from tests.releases.record_names import new_checks
 from tests.support import toy_system
 from tests.support.toy_moves import APP, PLAN, ConfirmingOperator, advance, rollback
 
@@ -116,16 +117,17 @@ def test_every_check_is_run_somewhere(repo):
 
 
 def test_removal_of_any_guard_would_fail_a_test(repo):
-    """A guard is in required_guards.yaml, or its check would run nowhere without its one line in a declaration."""
+    """A guard is in required_guards.yaml, or its check would run nowhere without its one line in a declaration, or no release has that check."""
     declarations = "".join(file.read_text() for file in (repo / "portkey_migrate/moves/state_machines").glob("*.py"))
     lines = Counter(re.findall(r'"([a-z0-9-]+)"', declarations))
     only_there = {id_ for id_ in registry.CHECKS if lines[id_] == 1} - checks_that_code_runs(repo)
+    exempt = only_there | new_checks()
     unprotected = [
         f"{name}: {arrow.trigger} {arrow.sources[-1]} {arrow.dest or 'stays'}: {guard}"
         for name, life in LIFECYCLES.items()
         for arrow in life.arrows
         for guard in arrow.guards
-        if guard not in (*REQUIRED.get((name, arrow.trigger, arrow.sources[-1], arrow.dest), ()), *only_there)
+        if guard not in (*REQUIRED.get((name, arrow.trigger, arrow.sources[-1], arrow.dest), ()), *exempt)
     ]
     assert not unprotected, "add to required_guards.yaml:\n" + "\n".join(unprotected)
 

@@ -8,7 +8,7 @@ from types import ModuleType
 from portkey_migrate.apps import fence, volsync
 from portkey_migrate.apps.after_start import check as after_start
 from portkey_migrate.apps.copies import copying
-from portkey_migrate.apps.earlier_releases import give_to_helm
+from portkey_migrate.apps.earlier_releases import give_to_helm, labelled_secrets
 from portkey_migrate.apps.gitops import finished_jobs, takeover
 from portkey_migrate.apps.gitops.argocd import checks as argocd_checks
 from portkey_migrate.apps.gitops.argocd import copies as argocd_copies
@@ -120,7 +120,7 @@ MODULES = (
     fence, images, carrying, state, changes, copying, namespace, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
     after_start, secrets_checks, secrets_steps, health, k3s_credentials, later_settings, sealing_keys, token_reviews, temporary_values, usb_node,
-    charts_check, passwords, flux_folders, ownership, give_to_helm, platform_checks, platform_steps, pod_webhooks,
+    charts_check, passwords, flux_folders, ownership, give_to_helm, labelled_secrets, platform_checks, platform_steps, pod_webhooks,
     next_pods,
     operator_state, operators_steps,
     api_extensions, scalers,

@@ -33,9 +33,9 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.inspection.earlier_releases.metadata import without_settings_of_engines
 from portkey_migrate.inspection.nodes.machine_data import folders_left_behind
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
+from portkey_migrate.inspection.objects.metadata import without_settings_of_engines
 from portkey_migrate.inspection.objects.object_rules import cleaned, rule_of
 from portkey_migrate.inspection.platform.provided import pending, task_for_kind, tasks_before
 from portkey_migrate.inspection.platform.shared_deployers import resource_name

@@ -152,7 +152,7 @@ def _age(condition: Object, now: datetime) -> float:
 def _remedy(key: ObjectKey, context: Context) -> Iterator[Fix]:
     within = ["-n", key.namespace] if key.namespace else []
     secret = context.get(key._replace(kind="Secret").ref("target")).object if key.kind == SEALED_SECRET else None
-    if secret is not None and writer_of(secret) is not SEALED_SECRETS:  # an earlier release has copied it
+    if secret is not None and writer_of(secret) is not SEALED_SECRETS:  # a task or the owner has created it
         yield Fix("let Sealed Secrets take the Secret over:")
         yield from kubectl_lines(context, "target", [*within, "annotate", f"secret/{key.name}"], [f"{MANAGED}=true"])
         yield from restart_commands(context)

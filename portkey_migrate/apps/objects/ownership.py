@@ -17,8 +17,7 @@ from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
 from portkey_migrate.inspection.assignment.deployers import deployer_of
 from portkey_migrate.inspection.assignment.objects import Object
-from portkey_migrate.inspection.earlier_releases.metadata import annotations_left_out
-from portkey_migrate.inspection.objects.metadata import Until, late_metadata
+from portkey_migrate.inspection.objects.metadata import Until, carried_metadata, late_metadata
 from portkey_migrate.systems.kube import kube_of, ownership, template
 
 #: As `ReturnFields.like`: the fields get no manager, so whoever applies the object next has no conflict, and removes none of them.
@@ -33,6 +32,8 @@ RETURNED = Observation({_STATE: _RETURNED})
 _OBSTACLE = "obstacle"
 _RECORD = "managers"
 _RECONCILE = annotation_path("kustomize.toolkit.fluxcd.io/reconcile")
+#: The copy that an earlier release has made lacks these. Its password would be generated again when its manifest is applied.
+_OF_THE_GENERATOR = annotation_path("secret-generator.v1.mittwald.de/")
 _WITH_FIXED_SPEC = ("PersistentVolume", "PersistentVolumeClaim")
 
 
@@ -143,7 +144,8 @@ class ReturnFields(_OfOwnership):
         if not original or self.side != "target":
             return {}
         reached = (Until.SOAK, Until.COMMIT) if self.at_commit and _is_for_flux(live, original, context) else (Until.SOAK,)
-        marks = late_metadata(original, *reached) | annotations_left_out(original)
+        marks = late_metadata(original, *reached)
+        marks |= {path: value for path, value in carried_metadata(original).items() if path.startswith(_OF_THE_GENERATOR)}
         missing = [path for path in marks if value_at(live, path) is None]
         labels = {path: marks[path] for path in missing if path.startswith("metadata.labels.")}
         annotations = [split_path(path)[-1] for path in missing if path not in labels]

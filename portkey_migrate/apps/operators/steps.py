@@ -4,6 +4,7 @@ Each is sent directly after the copy. An operator that runs on Talos can be fast
 the operator has had time for its first pass. To stop the operator meanwhile would also stop its webhooks, which have to admit the copy.
 """
 
+from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import ClassVar
@@ -52,8 +53,9 @@ class _Patch(Step):
         patch = {} if found.object is None or found.deleting else self._patch(found.object, context)
         return replace(found, object={ownership.IS_PATCHED: not patch, ownership.NEXT_PATCH: patch}, deleting=False)
 
+    @abstractmethod
     def _patch(self, copy: Object, context: Context) -> Fields:
-        raise NotImplementedError
+        """What the copy still lacks."""
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {ownership.IS_PATCHED: True}

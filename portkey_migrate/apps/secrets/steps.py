@@ -85,12 +85,6 @@ class CopySecret(StepOnSecret):
         return replace(undo, before={}, sent_only=identifying_fields(undo)) if is_rewritten else undo
 
 
-class CopyLabelledSecret(CopySecret):
-    """The same step, as earlier releases have recorded it for a Secret that no Pod reads."""
-
-    kind = "labelled-secret"
-
-
 class KeepValues(StepOnSecret):
     """Gives a Secret the values of K3s again, after External Secrets has generated new ones on Talos."""
 

@@ -6,13 +6,15 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.managed_fields import our_fields
 from portkey_migrate.core.cluster.names import LAST_APPLIED
-from portkey_migrate.core.model import escape_key
+from portkey_migrate.core.model import Fields, escape_key, split_path
 from portkey_migrate.inspection.assignment.field_managers import is_exposed_by_hand, managers_of
 from portkey_migrate.inspection.assignment.objects import Object
 
 #: The annotations with which a Secret names the one whose values it gets.
 REFLECTS = ("reflector.v1.k8s.emberstack.com/reflects", "replicator.v1.mittwald.de/replicate-from")
 _PRUNE = "kustomize.toolkit.fluxcd.io/prune"
+_OF_LOAD_BALANCERS = ("metallb.io/", "metallb.universe.tf/", "io.cilium/lb-ipam", "lbipam.cilium.io/", "kube-vip.io/")
+_NOT_COMPARED = ("argocd.argoproj.io/", "kustomize.toolkit.fluxcd.io/", *_OF_LOAD_BALANCERS)
 
 
 class Until(Enum):
@@ -78,7 +80,7 @@ LEFT_OUT = (
         "They say how a PVC was provisioned and bound on K3s, and on which node.",
     ),
     LeftOut(
-        ("metallb.io/", "metallb.universe.tf/", "io.cilium/lb-ipam", "lbipam.cilium.io/", "kube-vip.io/"),
+        _OF_LOAD_BALANCERS,
         "They ask for an IP address that K3s still uses. The move transfers that address at the switchover.",
         parts=("annotations",),  # a label of these domains is the owner's, by which a pool or an announcement selects the object
     ),
@@ -102,6 +104,11 @@ def carried_metadata(original: Object, *reached: Until) -> dict[str, Any]:
 def late_metadata(original: Object, *reached: Until) -> dict[str, Any]:
     """Only those that are left out until then."""
     return {path: value for path, value, until in _entries(original) if until in reached}
+
+
+def without_settings_of_engines(content: Fields) -> dict[str, Any]:
+    """The fields that are compared: without the labels and annotations for the GitOps engine and the load balancer of one cluster."""
+    return {path: value for path, value in content.items() if not (path.startswith("metadata.") and split_path(path)[-1].startswith(_NOT_COMPARED))}
 
 
 def _entries(manifest: Object) -> Iterator[tuple[str, Any, Until | None]]:

@@ -10,9 +10,8 @@ from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_cl
 from portkey_migrate.core.cluster.workloads import REPLICAS, WORKLOADS
 from portkey_migrate.core.model import Fields, escape_key, flatten
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
-from portkey_migrate.inspection.earlier_releases.metadata import without_settings_of_engines
 from portkey_migrate.inspection.network.routes import GATEWAY_API, ROUTE_KINDS, TRAEFIK_GROUPS
-from portkey_migrate.inspection.objects.metadata import carried_metadata
+from portkey_migrate.inspection.objects.metadata import carried_metadata, without_settings_of_engines
 
 SUSPENDED: Fields = {"spec.suspend": True}
 #: Fields of a Service that a cluster sets, or that ask for an address of its network.
@@ -121,7 +120,7 @@ def cleaned(kind: str, original: Object) -> dict[str, Any]:
 
 def comparable(kind: str, content: Fields) -> dict[str, Any]:
     """The fields of `cleaned` that say what an object does. Controllers keep notes in annotations, which are settings only for an Ingress."""
-    # The digests in the journals of earlier releases lack the class of a Service. `addresses-can-move` compares it.
+    # Journals store digests of these fields, so the selection must not change. `addresses-can-move` compares the class of a Service.
     ignored = (REPLICAS, CLASS, *rule_of(kind).stopped, f"spec.template.metadata.annotations.{escape_key('kubectl.kubernetes.io/restartedAt')}")
     has_notes = kind != "Ingress"
     kept = {path: value for path, value in without_settings_of_engines(content).items() if path not in ignored and value not in (None, {}, [])}

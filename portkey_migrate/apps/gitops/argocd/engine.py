@@ -8,7 +8,7 @@ sync is resumed, Argo CD takes 92-165 s to act on it, or 0.4 s if the same patch
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, ClassVar
 
 from portkey_migrate.apps.fence import was_released
 from portkey_migrate.apps.gitops.argocd import copies, root
@@ -135,7 +135,7 @@ class StagedSync(Step):
     """
 
     kind = "staged-sync"
-    name_format = "staged-sync:target/{application}"
+    name_format = "{kind}:target/{application}"
     sharing = Sharing.IN_TURNS  # a second operation would replace this one
     timeout = 180.0
     application: str
@@ -206,36 +206,34 @@ class StagedSync(Step):
         return value_at(found, "status.resources") or []
 
 
-class StageBackup(StagedSync):
-    """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
+class _LaterSync(StagedSync):
+    """Syncs resources that `StagedSync` has left out. It sends nothing for an Application without any: an empty selection would sync everything."""
 
-    kind = "sync-source"
-    name_format = "sync-source:target/{application}"
-    effect = "backs-up:target"
+    selection: ClassVar[str]  # in words
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        """Nothing for an Application without a ReplicationSource: an empty selection would sync everything."""
         return super().desired(observed, context) if self._staged(context) else {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return ok(f"Application {self.application} has no ReplicationSource") if change.is_noop else super().verify(change, context)
+        return ok(f"Application {self.application} has no {self.selection}") if change.is_noop else super().verify(change, context)
+
+
+class StageBackup(_LaterSync):
+    """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
+
+    kind = "sync-source"
+    effect = "backs-up:target"
+    selection = "ReplicationSource"
 
     def _staged(self, context: Context) -> list[dict[str, Any]]:
         return [resource for resource in self._resources(context) if resource["kind"] == "ReplicationSource"]
 
 
-class StageExtensions(StagedSync):
+class StageExtensions(_LaterSync):
     """Creates the app's webhook configurations and APIServices, when their server runs."""
 
     kind = "sync-extensions"
-    name_format = "sync-extensions:target/{application}"
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        """Nothing for an Application without any: an empty selection would sync everything."""
-        return super().desired(observed, context) if self._staged(context) else {}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return ok(f"Application {self.application} has no webhook or APIService") if change.is_noop else super().verify(change, context)
+    selection = "webhook or APIService"
 
     def _staged(self, context: Context) -> list[dict[str, Any]]:
         return [resource for resource in self._resources(context) if resource_name(resource) in inventory_of(context).extensions]

@@ -1,5 +1,6 @@
 """The steps with which tasks copy one object, and wait until the copy works. A rollback leaves the copies in place."""
 
+from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any, ClassVar
 
@@ -76,8 +77,9 @@ class CopyOfTask(Step):
     on_rollback = OnRollback.NOTHING
 
     @property
+    @abstractmethod
     def key(self) -> ObjectKey:
-        raise NotImplementedError
+        """The object, which has the same key on both clusters."""
 
     def ref(self, context: Context) -> Ref:
         return self.key.ref("target")

@@ -1,1 +1,0 @@
-"""What only the journals and moves of earlier releases need."""

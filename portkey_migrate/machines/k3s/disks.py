@@ -6,10 +6,11 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Confirm, Recipe
 from portkey_migrate.core.model import Ref, Task
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.model.tasks import FREE_K3S_DISKS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.machines.own_node import own_machine, own_node
 from portkey_migrate.machines.proxmox.efi_disks import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import DropOldSnapshot
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
@@ -20,9 +21,8 @@ from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 @check(scenario="k3s-disk-deleted", reads=("proxmox",), sources="facts/proxmox#detached-disks")
 def k3s_disk_is_kept(context: Context) -> CheckResult:
     """The K3s disk, which was detached from the VM, still exists. Without it the machine cannot return to K3s."""
-    node, machine = context.node, context.machine
-    if node is None or machine is None:
-        return unknown("the node is not known here", cluster="proxmox")
+    node = own_node(context)
+    machine = own_machine(context)
     if f"detach-disk:{node.vm}" not in context.changes:
         return ok("the machine still has its K3s disk", cluster="proxmox")
     vm = context.get(Ref("proxmox", "VMConfig", "", str(node.vm))).object or {}
@@ -35,9 +35,8 @@ def k3s_disk_is_kept(context: Context) -> CheckResult:
 @check(scenario="k3s-disk-attached", reads=("proxmox",), sources="facts/proxmox#detached-disks")
 def k3s_disk_is_detached(context: Context) -> CheckResult:
     """Nobody has reattached the K3s disk since it was detached. Otherwise K3s could start from it, and Talos could be installed on it."""
-    node, machine = context.node, context.machine
-    if node is None or machine is None:
-        return unknown("the node is not known here", cluster="proxmox")
+    node = own_node(context)
+    machine = own_machine(context)
     if f"detach-disk:{node.vm}" not in context.changes:
         return ok("the machine still has its K3s disk", cluster="proxmox")
     config = (context.get(Ref("proxmox", "VMConfig", "", str(node.vm))).object or {}).get("config", {})

@@ -16,6 +16,7 @@ from portkey_migrate.core.model import Change, Fields, MachineSettings, Node, No
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.machines.own_node import own_machine
 from portkey_migrate.machines.talos.discovery import prefixed_address
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
 from portkey_migrate.systems.proxmox.vm_configuration import (
@@ -101,7 +102,7 @@ class DetachDisk(VmStep):
     kind = "detach-disk"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        config, machine = _config(observed, self.vm), _machine(context)
+        config, machine = _config(observed, self.vm), own_machine(context)
         if config.get(machine.disk, "").partition(",")[0] != machine.volume or not machine.volume:
             raise Blocked(
                 f"VM {self.vm} has a different system disk than before: {config.get(machine.disk, 'none')[:100]}", why=f"expected {machine.volume}"
@@ -149,7 +150,7 @@ class AttachNewDisk(VmStep):
 
 def _reason_to_keep(context: Context) -> str:
     """Why the Talos disk must not be destroyed; "" if it may."""
-    if f"apply-config:{_machine(context).name}" not in context.changes:
+    if f"apply-config:{own_machine(context).name}" not in context.changes:
         return ""
     result = context.results.get("talos-disk-has-no-data")
     return "it is not known whether it has data" if result is None else "" if result.verdict == "ok" else str(result.message)
@@ -263,7 +264,7 @@ class CreateVm(VmStep):
     object_kind: ClassVar[str] = "VM"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        return {"host": _new(context)["host"], "config.name": _machine(context).name, "config.description": context.key}
+        return {"host": _new(context)["host"], "config.name": own_machine(context).name, "config.description": context.key}
 
     def sent_only(self, context: Context) -> Fields:
         new, settings = _new(context), _settings(context)
@@ -295,12 +296,6 @@ def _config(observed: Observation, vm: int) -> Mapping[str, str]:
         raise Blocked(f"Proxmox has no VM {vm}", why="it was deleted, or the token lacks VM.Audit on /vms", hint="migrate lint")
     config: Mapping[str, str] = observed.object["config"]
     return config
-
-
-def _machine(context: Context) -> NodeInventory:
-    if context.machine is None:
-        raise Blocked("the machine of this node is not known")
-    return context.machine
 
 
 def _hardware(context: Context) -> Fields:
@@ -365,7 +360,7 @@ def _cd_drive(config: Mapping[str, str]) -> str:
 
 def _network(context: Context, config: Mapping[str, str]) -> Fields:
     """The ISO gets the address on the card that had it on K3s. Files of the operator for cloud-init would win over these settings."""
-    machine, settings = _machine(context), _settings(context)
+    machine, settings = own_machine(context), _settings(context)
     card = main_card(machine.hardware, machine.address) if machine.hardware is not None else None
     known = prefixed_address(context, context.node) if context.node is not None else ""
     address = known or f"{machine.address}/{prefix_length(machine.address, settings.gateway)}"

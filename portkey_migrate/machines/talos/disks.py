@@ -32,6 +32,7 @@ from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, architecture
 from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.inspection.storage.longhorn_scheduling import Replicas
 from portkey_migrate.inspection.storage.longhorn_settings import KEPT_FREE, share
+from portkey_migrate.machines.own_node import own_node
 from portkey_migrate.machines.talos import boards, longhorn_room
 from portkey_migrate.machines.talos.discovery import data_on, hardware_of
 from portkey_migrate.machines.talos.installation import k3s_machines, of_each_machine
@@ -339,9 +340,7 @@ _SHOWN = 8
 @check(blocks=False, scenario="data-on-talos-disk", reads=("target",), sources="facts/kubernetes#data-on-a-nodes-disk", needs_target=False)
 def talos_disk_has_no_data(context: Context) -> CheckResult:
     """No volume of the new cluster, and no directory that its Pods mount, is on the node's disk. Only then does a rollback destroy that disk."""
-    if context.node is None:
-        return unknown("only a node has a machine", cluster="target")
-    name = context.node.name
+    name = own_node(context).name
     if not context.has_target or f"apply-config:{name}" not in context.changes:
         return ok(f"no Pod of the new cluster has run on {name}", cluster="target")
     try:

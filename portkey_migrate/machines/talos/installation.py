@@ -38,6 +38,7 @@ from portkey_migrate.inspection.nodes import k3s_servers
 from portkey_migrate.inspection.nodes.k3s_servers import service_of
 from portkey_migrate.machines.drain import hosts_that_wait
 from portkey_migrate.machines.k3s import dhcp
+from portkey_migrate.machines.own_node import own_node
 from portkey_migrate.machines.talos import boards, links
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, other_owner_of_mac, survey
 from portkey_migrate.machines.talos.usb_adapters import missing_drivers
@@ -218,9 +219,8 @@ def talos_secrets_fit(context: Context) -> CheckResult:
 @check(real_case="../machines/talos/test_time.py::test_machine_without_the_time", reads=("talos",), timeout=120.0, sources="facts/talos#the-time")
 def talos_gets_the_time(context: Context) -> CheckResult:
     """The machine in maintenance mode can get the time, or its configuration has other time servers: yours, or those that answered the old system."""
-    node, plan = context.node, context.plan
-    if node is None:
-        return unknown("only a node has a machine", cluster="talos")
+    node = own_node(context)
+    plan = context.plan
     time, old = talos_of(context).time(address_of(context, node)), hardware_of(context, node)
     if time["synced"]:
         return ok(f"{node.name} has the time", cluster="talos")
@@ -249,14 +249,13 @@ def refusal_of_installer(node: Node, plan: Plan, firmware: str) -> CheckResult |
 @check(scenario="installer-of-another-platform", reads=("talos",), sources="facts/talos#platforms")
 def installer_fits_the_machine(context: Context) -> CheckResult:
     """The installer of the plan is for the same platform as the image that the machine was booted from. A board runs its version and schematic."""
-    if context.node is None:
-        return unknown("only a node has a machine", cluster="talos")
-    if context.node.board:
-        return boards.compare_release(context.node, context.plan, talos_of(context).release(address_of(context, context.node)))
+    node = own_node(context)
+    if node.board:
+        return boards.compare_release(node, context.plan, talos_of(context).release(address_of(context, node)))
     firmware = context.migration.passed_entry_check(context.subject, "machine-firmware-fits")  # the plan can name another installer since
-    if firmware is not None and (refusal := refusal_of_installer(context.node, context.plan, str(firmware.values.get("value")))):
+    if firmware is not None and (refusal := refusal_of_installer(node, context.plan, str(firmware.values.get("value")))):
         return refusal.changed(values={**refusal.values, OWNER_CAN_MEND: True})
-    return _compare_platforms(context, context.node)
+    return _compare_platforms(context, node)
 
 
 def _compare_platforms(context: Context, node: Node) -> CheckResult:

@@ -347,7 +347,7 @@ class NodeInventory:
     efi_volume: str = ""  # the volume id of its EFI disk, if it is a VM with UEFI
     labels: Mapping[str, str] = field(default_factory=dict)  # of its Node
     taints: tuple[Mapping[str, str], ...] = ()  # those that somebody gave its Node
-    hardware: Hardware | None = None  # None: it is a new machine, or an earlier release began its move
+    hardware: Hardware | None = None  # None: it was not read, as for a new machine
     needs_signing_key: bool = False  # whether its move makes the secrets of Talos, with the key with which K3s signs tokens
 
     @property

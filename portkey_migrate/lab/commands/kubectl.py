@@ -1,11 +1,10 @@
-"""`kubectl apply | get | wait | rollout status | logs | exec`, as far as plans use them.
+"""`kubectl apply | get | wait | rollout status | exec`, as far as plans use them.
 
 Reproduces facts/platform-components#kubectl.
 """
 
 import json
 import re
-import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -38,7 +37,6 @@ _OPTIONS: dict[str, dict[str, str]] = {
     "wait": {**_SELECT, "for": VALUE, "timeout": VALUE, "all": FLAG},
     "rollout status": {"timeout": VALUE, "watch": FLAG},
     "version": {"client": FLAG, "output": VALUE},
-    "logs": {"tail": VALUE, "container": VALUE},
     "exec": {"container": VALUE, "stdin": FLAG, "quiet": FLAG},
 }
 _ALL_OPTIONS = {name: kind for group in _OPTIONS.values() for name, kind in group.items()} | _COMMON
@@ -258,17 +256,14 @@ class _Command:
             return {"stdout": f'{noun} "{name}" successfully rolled out\n'}
         return self._again("error: timed out waiting for the condition")
 
-    def logs(self) -> Result:
-        pod = next((one for one in self.arguments.words), "")
-        found = self._pod(pod, 'error: error from server (NotFound): pods "{}" not found in namespace "{}"')
-        return {"stdout": f"{pod} is running\n" if is_ready(found) else ""}
-
     def exec(self) -> Result:
-        """Reads a file, or runs a program of a database server."""
+        """Runs an action of a script of `migrate`, or counts the lines of a file."""
         pod, *command = self.arguments.words or [""]
         if not command:
             raise KubectlError("error: you must specify at least one command for the container")
-        found = self._pod(pod, 'Error from server (NotFound): pods "{}" not found')
+        found = self.world.store.get(self.api.cluster, "Pod", self.namespace, pod.removeprefix("pod/"))
+        if found is None:
+            raise KubectlError(f'Error from server (NotFound): pods "{pod}" not found')
         sidecars = (one for one in found["spec"].get("initContainers") or () if one.get("restartPolicy") == "Always")
         containers = {one["name"]: one for one in (*found["spec"]["containers"], *sidecars)}
         name = self.arguments.get("container", next(iter(containers)))
@@ -278,15 +273,9 @@ class _Command:
             raise KubectlError(f'error: Internal error occurred: unable to upgrade connection: container not found ("{name}")')
         if command[:2] == ["sh", "-c"] and command[4:]:
             return in_containers.act(self.world, self.api.cluster, found, containers[name], command[4])
-        script = command[2] if command[:2] in (["sh", "-c"], ["bash", "-c"]) else shlex.join(command)
-        read = in_containers.read_file(self.world, self.api.cluster, found, script)
-        return read if read is not None else in_containers.run_database_program(self.world, self.api.cluster, found, containers[name], script)
-
-    def _pod(self, name: str, missing: str) -> Object:
-        found = self.world.store.get(self.api.cluster, "Pod", self.namespace, name.removeprefix("pod/"))
-        if found is None:
-            raise KubectlError(missing.format(name, self.namespace))
-        return found
+        if command[:3] == ["grep", "-cF", "-e"]:
+            return in_containers.count_lines(self.world, self.api.cluster, found, *command[3:])
+        return in_containers.not_found(command[0])
 
 
 def _name_of(obj: Object) -> str:

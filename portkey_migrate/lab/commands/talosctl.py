@@ -15,7 +15,7 @@ import yaml
 from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError
-from portkey_migrate.lab.commands.talosctl_files import FileCommands, TalosError, rpc_error
+from portkey_migrate.lab.commands.talosctl_files import FileCommands, TalosError, rpc_error, to_stdout
 from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines import k3s_commands, talos_config
 from portkey_migrate.lab.machines.etcd import EtcdError
@@ -37,18 +37,12 @@ _LEAVE_INTERVAL, _LEAVE_TIMEOUT = 10.0, 300.0
 
 class _Command(FileCommands):
     def version_(self) -> Result:
+        if not self.arguments.on("client"):
+            raise TalosError("the lab prints only the version of the client: not built yet")
         version = self.talos.version
-        text = (
-            f"\tTag:         {version}\n\tSHA:         {hashlib.sha256(version.encode()).hexdigest()[:8]}\n\tBuilt:       \n\tGo version:  go1.25.6\n"
-        )
-        head = "Client:\n" + (f"Talos {version}\n" if self.arguments.on("short") else text + "\tOS/Arch:     linux/amd64\n")
-        if self.arguments.on("client"):
-            return {"stdout": head}
-        if self.arguments.on("insecure"):
-            why = rpc_error("Unimplemented", "API is not implemented in maintenance mode")
-            return {"code": 1, "stdout": head + "Server:\n", "stderr": f"error getting version: {why}\n"}
-        one = self._node()
-        return {"stdout": f"{head}Server:\n\tNODE:        {self.talos.addresses(one)[0]}\n\tTag:         {version}\n\tEnabled:     RBAC\n"}
+        commit = hashlib.sha256(version.encode()).hexdigest()[:8]
+        build = f"\tSHA:         {commit}\n\tBuilt:       \n\tGo version:  go1.25.6\n\tOS/Arch:     linux/amd64\n"
+        return {"stdout": f"Client:\n\tTag:         {version}\n{build}"}
 
     def _node(self) -> Running:
         """The machine that the command talks to. It accepts only a client of its own cluster, or any client in maintenance mode."""
@@ -265,10 +259,7 @@ class _Command(FileCommands):
             },
             sort_keys=False,
         )
-        path = next(iter(self.arguments.words), "")
-        if path != "-" and (self.arguments.on("merge", default=True) or not path):
-            raise TalosError("the lab merges no kubeconfig: not built yet")
-        return self._output(path, text, 0o600)
+        return to_stdout("".join(self.arguments.words), text)
 
     def _control_plane(self, api: str, prefix: str) -> Running:
         one = self._node()
@@ -368,19 +359,19 @@ def _resource(node: str, namespace: str, type_: str, id_: str, spec: Object | st
 
 _API = {"talosconfig": VALUE, "nodes": VALUE, "endpoints": VALUE, "context": VALUE, "cluster": VALUE}
 _OPTIONS: dict[str, dict[str, str]] = {
-    "version": {**_API, "client": FLAG, "short": FLAG, "insecure": FLAG},
-    "gen secrets": {"talos-version": VALUE, "output-file": VALUE, "force": FLAG},
+    "version": {"client": FLAG},
+    "gen secrets": {"talos-version": VALUE, "output-file": VALUE},
     "gen config": {
         "with-secrets": VALUE, "talos-version": VALUE, "kubernetes-version": VALUE, "install-image": VALUE, "install-disk": VALUE, "with-docs": FLAG,
         "with-examples": FLAG, "config-patch": VALUE, "config-patch-control-plane": VALUE, "config-patch-worker": VALUE, "output-types": VALUE,
-        "output": VALUE, "force": FLAG, "additional-sans": VALUE,
+        "output": VALUE, "additional-sans": VALUE,
     },
     "validate": {"config": VALUE, "mode": VALUE, "strict": FLAG},
     "get": {**_API, "insecure": FLAG, "output": VALUE, "namespace": VALUE},
     "apply-config": {**_API, "insecure": FLAG, "file": VALUE, "dry-run": FLAG, "mode": VALUE},
     "patch": {**_API, "patch": VALUE, "dry-run": FLAG, "mode": VALUE},
     "bootstrap": _API,
-    "kubeconfig": {**_API, "merge": FLAG, "force": FLAG},
+    "kubeconfig": {**_API, "merge": FLAG},
     "list": _API,
     "service": _API,
     "etcd members": _API,

@@ -4,8 +4,6 @@ Reproduces facts/talos#output-of-talosctl and facts/talos#machine-configuration.
 """
 
 import base64
-import os
-from pathlib import Path
 
 import yaml
 
@@ -29,6 +27,13 @@ def rpc_error(code: str, description: str) -> str:
     return f"rpc error: code = {code} desc = {description}"
 
 
+def to_stdout(path: str, text: str) -> Result:
+    """The output of a command that is told where to write. `migrate` writes its files itself, and always passes `-`."""
+    if path != "-":
+        raise TalosError("the lab writes only to stdout: not built yet")
+    return {"stdout": text}
+
+
 class FileCommands:
     """One run of `talosctl`. A method for each command returns what differs from a success without output."""
 
@@ -42,23 +47,10 @@ class FileCommands:
         except OSError as error:
             raise TalosError(f"open {path}: {(error.strerror or '').lower()}") from None
 
-    def _output(self, path: str, text: str, mode: int) -> Result:
-        """Writes to a file, or to stdout for `-`. An existing file is refused without `--force`."""
-        if path == "-":
-            return {"stdout": text}
-        if Path(path).exists() and not self.arguments.on("force"):
-            raise TalosError(f'file "{path}" already exists, use --force to overwrite')
-        try:
-            with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode), "w") as file:
-                file.write(text)
-        except OSError as error:
-            raise TalosError(f"open {path}: {(error.strerror or '').lower()}") from None
-        return {}
-
     # ---- `gen secrets`, `gen config` and `validate` ----
 
     def gen_secrets_(self) -> Result:
-        return self._output(self.arguments.get("output-file", "secrets.yaml"), yaml.safe_dump(self._secrets("secrets"), sort_keys=False), 0o600)
+        return to_stdout(self.arguments.get("output-file"), yaml.safe_dump(self._secrets("secrets"), sort_keys=False))
 
     def _secrets(self, command: str) -> Object:
         """A bundle with random values. All of them contain the canary, so that a search for one word finds any leak.
@@ -88,21 +80,12 @@ class FileCommands:
         name, endpoint = self.arguments.words
         if not endpoint.startswith("https://"):
             raise TalosError(f'no scheme and port specified for the cluster endpoint URL\ntry: "https://{endpoint}:6443"')
-        types = self.arguments.get("output-types", f"{CONTROL_PLANE},{WORKER},{_TALOSCONFIG}").split(",")
-        output = self.arguments.get("output")
-        if len(types) > 1 and output == "-":
-            raise TalosError("can't use multiple output types with stdout")
-        if unknown := [one for one in types if one not in (CONTROL_PLANE, WORKER, _TALOSCONFIG)]:
-            raise TalosError(f'1 error occurred:\n\t* invalid output type: "{unknown[0]}"\n\n')
+        kind = self.arguments.get("output-types")
+        if kind not in (CONTROL_PLANE, WORKER, _TALOSCONFIG):
+            raise TalosError(f'1 error occurred:\n\t* invalid output type: "{kind}"\n\n')
         secrets = yaml.safe_load(self._read(self.arguments.get("with-secrets"))) if self.arguments.get("with-secrets") else self._secrets("config")
-        texts = {
-            one: self._talosconfig(name, secrets) if one == _TALOSCONFIG else self._machine_config(name, endpoint, secrets, one) for one in types
-        }
-        if len(types) == 1:
-            return self._output(output or types[0], texts[types[0]], 0o644)
-        for one, text in texts.items():
-            self._output(str(Path(output) / (one if one == _TALOSCONFIG else f"{one}.yaml")), text, 0o644)
-        return {}
+        text = self._talosconfig(name, secrets) if kind == _TALOSCONFIG else self._machine_config(name, endpoint, secrets, kind)
+        return to_stdout(self.arguments.get("output"), text)
 
     def _machine_config(self, name: str, endpoint: str, secrets: Object, kind: str) -> str:
         install = {

@@ -3,8 +3,7 @@
 Each takes 0.3-0.6 s, as with `kubectl exec` into the toolbox. As measured, booleans in the JSON are strings, exit status 1 is ambiguous, and
 `ceph osd blocklist ls` prints a document followed by `[]`.
 
-Reproduces facts/ceph#exit-codes-and-json, facts/ceph#snapshots-and-rollbacks, facts/ceph#measuring-changes, facts/ceph#blocklist and
-facts/simplifications#volumes.
+Reproduces facts/ceph#exit-codes-and-json, facts/ceph#measuring-changes, facts/ceph#blocklist and facts/simplifications#volumes.
 """
 
 import json
@@ -45,7 +44,7 @@ def changes(world: Simulation, argv: Sequence[str]) -> bool:
     except UsageError:
         return False
     if argv[0] == "rbd":
-        return " ".join(words[:2]) in ("snap create", "snap rm", "snap remove", "snap rollback")
+        return " ".join(words[:2]) in ("snap create", "snap rm")
     listed = any(word in world.ceph.blocklist for word in words[3:4])
     return words[:3] == ["osd", "blocklist", "add"] or (words[:3] == ["osd", "blocklist", "rm"] and listed)
 
@@ -65,7 +64,7 @@ def rbd(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
         return _result(world, EPERM, "", f"rbd: error parsing command '{' '.join(words)}'; rbd help lists the commands\n")
     if not rest:
         return _result(world, EINVAL, "", "rbd: image name was not specified\n")
-    if options.get("format") and command in (_snap_create, _snap_rm, _rollback):
+    if options.get("format") and command in (_snap_create, _snap_rm):
         return _result(world, EPERM, "", "rbd: unrecognised option '--format'\n")
     image, snap = _find_image(world, rest[0], options)
     result = None if image is None else command(world, image, snap, options)
@@ -139,16 +138,6 @@ def _snap_rm(world: Simulation, image: Image, snap: str, options: Arguments) -> 
     return _result(world, 0, "", "Removing snap: 100% complete...done.\n")
 
 
-def _rollback(world: Simulation, image: Image, snap: str, options: Arguments) -> Result | None:
-    """Succeeds even while a client writes, without a warning (facts/ceph#snapshots-and-rollbacks)."""
-    snapshot = _snapshot(image, snap)
-    if snapshot is None:
-        return None
-    world.ceph.roll_back(world, image, snapshot)
-    _record_write(world, "rollback", "Image", f"{image.name}@{snap}", changed=True, status=0)
-    return _result(world, 0)
-
-
 def _diff(world: Simulation, image: Image, snap: str, options: Arguments) -> Result | None:
     """The extents written since a snapshot: one of 4 KiB for each record. A failing command prints `[]` too."""
     since = options.get("from-snap")
@@ -165,11 +154,8 @@ _COMMANDS: dict[str, Callable[[Simulation, Image, str, Arguments], Result | None
     "status": _status,
     "info": _info,
     "snap ls": _snap_ls,
-    "snap list": _snap_ls,
     "snap create": _snap_create,
     "snap rm": _snap_rm,
-    "snap remove": _snap_rm,
-    "snap rollback": _rollback,
     "diff": _diff,
 }
 

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.data.databases.database_scripts import command
 from portkey_migrate.lab.commands.kubectl import kubectl
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.scenarios.writers import start_jobs
@@ -16,7 +17,7 @@ Operator = Any
 def test_dump_is_cut_off(operator: Operator, world: Simulation) -> None:
     scenarios.apply(world, "dump-cut-off")
     pod = next(one["metadata"]["name"] for one in operator.pods("source", "immich") if "server" in one["metadata"]["name"])
-    result = kubectl(world, ["kubectl", "exec", "-n", "immich", pod, "-c", "postgres", "--", "pg_dumpall"], "")
+    result = kubectl(world, ["kubectl", "exec", "-n", "immich", pod, "-c", "postgres", "--", *command("postgres", "dump")], "")
     assert result["code"] == 0
     assert "PostgreSQL database cluster dump\n" in result["stdout"]
     assert "dump complete" not in result["stdout"]

@@ -77,12 +77,6 @@ def test_ingress_gets_its_address_from_the_pool(ready: Cluster) -> None:
     assert ready.world.environment.ingresses["target"].address(ready.world) == "192.168.0.160"
 
 
-def test_logs_need_no_approved_certificate(ready: Cluster) -> None:
-    """The kubelets of Talos sign their serving certificates themselves."""
-    pod = ready.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app=cilium", "-o", "jsonpath={.items[0].metadata.name}")
-    assert ready.kubectl("logs", "-n", "kube-system", pod)
-
-
 def test_new_nodes_request_no_certificate(ready):
     """A request would remain after the rollback of its machine, and the verdict would count it as a difference."""
     assert ready.world.store.list("target", "CertificateSigningRequest") == []

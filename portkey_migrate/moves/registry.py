@@ -54,9 +54,9 @@ from portkey_migrate.apps.workloads import (
     usb_node,
 )
 from portkey_migrate.core.checks import CheckDefinition
+from portkey_migrate.core.earlier_releases.checks import RENAMED_CHECKS
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.items import Check
-from portkey_migrate.core.model import aliases
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data import backups, downtime, writers
 from portkey_migrate.data.backup_tools import check as fresh_backups
@@ -163,7 +163,7 @@ CHECKS = dict(sorted({check.id: for_every_release(check) for module in MODULES f
 
 def check_by_id(id_: str) -> CheckDefinition:
     try:
-        return CHECKS[aliases.CHECKS.get(id_, id_)]
+        return CHECKS[RENAMED_CHECKS.get(id_, id_)]
     except KeyError:
         raise UnknownName(f"no check is named {id_}") from None
 

@@ -24,7 +24,7 @@ def stored_names():
 
 def earlier_names():
     """What today's code reads under another name: checks, methods with their strategy, and the storage of a cluster as the ways of its volumes."""
-    from portkey_migrate.core.model import aliases
+    from portkey_migrate.core.earlier_releases import checks as earlier
     from portkey_migrate.core.model.tasks import ALL_AT_ONCE
     from portkey_migrate.moves.earlier_releases.inventories import DROPPED
     from portkey_migrate.moves.earlier_releases.steps import DROPPED_ARGUMENTS
@@ -35,7 +35,7 @@ def earlier_names():
     todays = stored_names()
     dropped = {f"inventory {name}": [*todays[f"inventory {name}"], field] for name, field in DROPPED.items()}
     dropped |= {f"step {kind}": [*todays[f"step {kind}"], argument] for kind, argument in DROPPED_ARGUMENTS.items()}
-    return storage | strategy | dropped | {f"check {id_}": [] for id_ in (*aliases.CHECKS, *aliases.CONDITIONS_OF_THE_ENGINE)}
+    return storage | strategy | dropped | {f"check {id_}": [] for id_ in (*earlier.RENAMED_CHECKS, *earlier.CONDITIONS_OF_THE_ENGINE)}
 
 
 def records():

@@ -3,8 +3,8 @@
 from dataclasses import replace
 from typing import Any, Final
 
+from portkey_migrate.core.earlier_releases.checks import RENAMED_CHECKS
 from portkey_migrate.core.model import Plan
-from portkey_migrate.core.model.aliases import CHECKS as RENAMED_CHECKS
 
 #: The task keeps its name in the plan and in the journal, and does what the built-in task does.
 _RENAMED_TASKS: Final = {

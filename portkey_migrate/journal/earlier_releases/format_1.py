@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from portkey_migrate.core.earlier_releases.checks import RENAMED_CHECKS
 from portkey_migrate.core.errors import NotAJournal
-from portkey_migrate.core.model.aliases import CHECKS
 
 # ---- items, with their names, changes and results ----
 
@@ -64,7 +64,7 @@ _CONTAINERS: Final = frozenset({"Namespace", "CustomResourceDefinition", "Persis
 
 
 def renamed_check(id_: str) -> str:
-    return id_ if id_ == "image-is-on-the-target" else CHECKS.get(id_, id_)  # its successor checks more than this record has
+    return id_ if id_ == "image-is-on-the-target" else RENAMED_CHECKS.get(id_, id_)  # its successor checks more than this record has
 
 
 def name(old_name: str, old_item: Data) -> str:

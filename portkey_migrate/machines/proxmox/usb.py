@@ -62,7 +62,7 @@ class MapUsbDevice(_OfUsbDevice):
         return {"key": found["free_key"], "line": found["line"] or f"mapping={self.mapping}", "pending": False}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        """It also removes a line that was pending before."""
+        """It also removes a line that was pending before. The change of an earlier release is about the whole configuration."""
         return (Change(change.ref, change.after, usb_devices.ABSENT) if change.ref.kind == usb_devices.KIND else change.inverse,)
 
 

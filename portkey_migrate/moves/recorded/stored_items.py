@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
+from portkey_migrate.core.earlier_releases.checks import CONDITIONS_OF_THE_ENGINE
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Undo
-from portkey_migrate.core.model import aliases
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.core.steps import Step, decode_step
 from portkey_migrate.moves import registry
@@ -66,7 +66,7 @@ def from_data(data: Mapping[str, Any]) -> Item:
     values = {_FIELDS.get(key, key): value for key, value in data.items() if key not in ("do", "effect")}
     values |= {key: step_from_data(values[key]) for key in ("step", "over") if values.get(key)}
     if "only_if" in values:
-        values["only_if"] = [check for check in values["only_if"] if check not in aliases.CONDITIONS_OF_THE_ENGINE]
+        values["only_if"] = [check for check in values["only_if"] if check not in CONDITIONS_OF_THE_ENGINE]
     try:
         item = decode(_CLASSES[kind], values)
     except OtherFieldsError as error:

@@ -1,11 +1,9 @@
-"""Names that an earlier release offered, each with the name that it has today. Plans and journals may use them, so none is ever removed.
-
-This module imports nothing of the package, so that every other one can use it.
-"""
+"""The ids of checks that stored plans and journals use, and that today's code no longer has."""
 
 from typing import Final
 
-CHECKS: Final = {
+#: Each with the id that it has today.
+RENAMED_CHECKS: Final = {
     "answers-503": "route-is-closed",
     "applicationsets-tolerate-a-hold": "applicationsets-tolerate-a-pause",
     "hold-holds": "gitops-stays-paused",

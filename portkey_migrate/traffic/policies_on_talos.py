@@ -130,9 +130,8 @@ def _without_enforcement(context: Context, own: Sequence[Object], of_stand_ins: 
 
 def _cut_off(context: Context, cuts: Sequence[Cut], subject: str) -> CheckResult:
     """Of Cilium's own policies, only a rule for all Pods and the whole cluster is understood."""
-    of_cilium: list[Object] = []
-    for kind in _KINDS_OF_CILIUM if context.can_ask_talos else ():
-        of_cilium += readable(context, "target", kind) or ()
+    kinds = _KINDS_OF_CILIUM if context.can_ask_talos else ()
+    of_cilium = [*(readable(context, "target", kind) or ()) for kind in kinds]
     cuts = [cut for cut in cuts if not any(_admits_the_cluster(policy, cut) for policy in of_cilium)]
     if not cuts:
         return ok("a Cilium policy admits what an ipBlock admits on K3s", cluster="target")

@@ -31,7 +31,7 @@ class PortOfNode(NamedTuple):
 def ports_of_nodes(assignment: Assignment, node_addresses: Collection[str], *, serves_at_nodes: bool) -> list[PortOfNode]:
     """`serves_at_nodes`: Services of type LoadBalancer get the addresses of the nodes on Talos."""
     found = []
-    for key in _services(assignment):
+    for key in arriving_services(assignment):
         service = assignment.objects[key]
         is_balanced = serves_at_nodes and value_at(service, "spec.type") == "LoadBalancer" and not private_class(service)
         if is_balanced or any(address in node_addresses for address in pools.external_ips(service)):
@@ -39,7 +39,7 @@ def ports_of_nodes(assignment: Assignment, node_addresses: Collection[str], *, s
     return [*found, *_host_ports(assignment)]
 
 
-def _services(assignment: Assignment) -> list[ObjectKey]:
+def arriving_services(assignment: Assignment) -> list[ObjectKey]:
     return [key for key in assignment.index.of_kind("Service") if assignment.places[key].assignment in _ON_TALOS]
 
 
@@ -62,7 +62,7 @@ def value_that_opens(ports: Sequence[PortOfNode], assignment: Assignment) -> str
     limits = sorted({usual.start - 1, usual.stop, *(port.number for port in ports if port.number in usual)})
     gaps = [range(below + 1, above) for below, above in pairwise(limits)]
     in_use: set[int] = set()
-    for key in _services(assignment):
+    for key in arriving_services(assignment):
         if value_at(assignment.objects[key], "spec.type") == "NodePort":
             in_use.update(port.node_port for port in pools.ports_of(assignment.objects[key], moves=False))
     # Cilium refuses a range of fewer than two ports.

@@ -20,7 +20,7 @@ from portkey_migrate.inspection.network.route_addresses import published_address
 from portkey_migrate.systems import cilium, helm
 from portkey_migrate.systems.talos.documents import documents_of
 from portkey_migrate.traffic.addresses import pools
-from portkey_migrate.traffic.addresses.closed_ports import closed_ports
+from portkey_migrate.traffic.addresses.closed_ports import arriving_services, closed_ports
 from portkey_migrate.traffic.network_needs import counted
 
 _LOSS = "addresses"
@@ -65,10 +65,6 @@ def ending_addresses(context: Context) -> set[str]:
     return {ending.address for ending in _endings(read_assignment(context), context.plan)}
 
 
-def _services(assignment: Assignment) -> list[ObjectKey]:
-    return [key for key in assignment.index.of_kind("Service") if assignment.places[key].assignment in ("app", "shared", "platform")]
-
-
 def subject_of_the_platform(plan: Plan) -> str:
     """The plan accepts a loss that belongs to no app for its first machine."""
     return next(f"node/{name}" for name in plan.nodes if name in plan.k3s_machines)
@@ -87,7 +83,7 @@ def _endings(assignment: Assignment, plan: Plan) -> Iterator[_Ending]:
     of_machines = pools.addresses_of_machines(assignment, plan.k3s_machines)
     at_nodes = cilium.serves_at_nodes(plan)
     planned = [] if at_nodes else pools.planned_pools(plan.tasks.values(), plan)
-    for key in _services(assignment):
+    for key in arriving_services(assignment):
         published = published_addresses(assignment.objects[key])
         external = pools.external_ips(assignment.objects[key])
         kept = set(of_machines.intersection(published) if at_nodes else ())
@@ -127,7 +123,7 @@ def _drops_external_ips(service: ObjectKey, plan: Plan) -> bool:
 def _shared_ports(assignment: Assignment) -> Iterator[CheckResult]:
     """ServiceLB lets the second Service with a port wait. Cilium gives both the addresses, and either can get the connections."""
     holders = dict(_PORTS_OF_TALOS)
-    balanced = [key for key in _services(assignment) if value_at(assignment.objects[key], "spec.type") == "LoadBalancer"]
+    balanced = [key for key in arriving_services(assignment) if value_at(assignment.objects[key], "spec.type") == "LoadBalancer"]
     balanced = [key for key in balanced if not private_class(assignment.objects[key])]
     for key in sorted(balanced, key=lambda key: not published_addresses(assignment.objects[key])):
         name = f"Service {_name(key)}"

@@ -66,10 +66,8 @@ def _existing_addresses(context: Context) -> Users:
 
 
 def _addresses_of_services(context: Context) -> Users:
-    found: Users = {}
-    for service in context.list("source", "Service"):
-        found |= dict.fromkeys(published_addresses(service), f"Service {name_of(service)} on K3s")
-    return found
+    services = context.list("source", "Service")
+    return {**dict.fromkeys(published_addresses(service), f"Service {name_of(service)} on K3s") for service in services}
 
 
 def _has_several_addresses(pool: Pool) -> bool:

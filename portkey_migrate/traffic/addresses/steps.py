@@ -24,6 +24,7 @@ from portkey_migrate.inspection.network.route_addresses import published_address
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.sharing import share_addresses
 from portkey_migrate.traffic.external_dns import DNS_TARGETS, fixed_target
+from portkey_migrate.traffic.service_steps import OfServiceOnOneSide
 
 _TYPE, _CLASS, _POLICY, _LOAD_BALANCER = "spec.type", "spec.loadBalancerClass", "spec.externalTrafficPolicy", "LoadBalancer"
 #: The API server accepts these fields only with the type LoadBalancer.
@@ -60,15 +61,7 @@ def has_address(service: Ref, address: str, context: Context, *, wanted: bool) -
     return not_yet(what, replace(service, name=""), f"the load balancer on {cluster}")
 
 
-class _OfService(Step):
-    name_format = "{kind}:{side}/{namespace}/{service}"
-    side: ClassVar[Side] = "target"
-    namespace: str
-    service: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Service", self.namespace, self.service)
-
+class _OfService(OfServiceOnOneSide):
     def _existing(self, observed: Observation, context: Context) -> Object:
         if observed.object is None:
             raise Blocked(f"{self.ref(context)} is missing", why=f"create it again on {CLUSTERS[self.side]}")

@@ -154,9 +154,8 @@ def app_answers_publicly(context: Context, address: str, host: Host) -> CheckRes
 def source_answers_publicly(context: Context, address: str, host: Host) -> CheckResult:
     """Users who connect to the source's address get 2xx from the source, on each host."""
     values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the source", "cluster": "source"}
-    moved_alone = context.app is None or context.app.moves_alone  # else Talos has ended
     is_off = getattr(context.systems.get("target"), "has_ended", False)  # then only the source can answer
-    key = _key(context, host) if moved_alone and not is_off else ""
+    key = "" if is_off else _key(context, host)
     if key:
         mark = context.fetch(address, host.name, key_path(key), port=host.public_port)
         if _redirects(mark, key) or not mark.status:
@@ -171,10 +170,9 @@ def source_answers_publicly(context: Context, address: str, host: Host) -> Check
 def hosts_answer_before_the_move(context: Context) -> CheckResult:
     """Each host of the app answers 2xx now. Otherwise the move would wait for an answer during the downtime."""
     inventory = inventory_of(context)
+    asked = [host for host in inventory.hosts if host.path]
     failing = []
-    for host in inventory.hosts:
-        if not host.path:
-            continue
+    for host in asked:
         reply = context.fetch(inventory.source_address, host.name, host.path, port=host.public_port)
         if not reply.status:  # one lost reply does not mean that the app is down
             reply = context.fetch(inventory.source_address, host.name, host.path, port=host.public_port)
@@ -184,5 +182,4 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     if failing:
         fix = Fix("repair the app, or prepare it again with another `http:` path", f"migrate rollback {arguments(context.subject)} --to planned")
         return block("; ".join(failing), fix, **values)
-    asked = sum(bool(host.path) for host in inventory.hosts)
-    return ok(f"{asked} of {asked} hosts answer", **values)
+    return ok(f"{len(asked)} of {len(asked)} hosts answer", **values)

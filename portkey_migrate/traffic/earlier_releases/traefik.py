@@ -10,15 +10,15 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.inspection.network.routes import OF_TRAEFIK
 from portkey_migrate.traffic.earlier_releases import probe_checks
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import OnSource, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
 from portkey_migrate.traffic.earlier_releases.names import CLOSED, PROBE, PROXY, key_path, key_url
 from portkey_migrate.traffic.external_dns import EXCLUDE
 
-_ANNOTATION = "traefik.ingress.kubernetes.io/"
-_TRANSPORT = f"metadata.annotations.{escape_key(_ANNOTATION + 'service.serverstransport')}"
-_MIDDLEWARES = f"metadata.annotations.{escape_key(_ANNOTATION + 'router.middlewares')}"
-_PRIORITY = f"metadata.annotations.{escape_key(_ANNOTATION + 'router.priority')}"
+_TRANSPORT = f"metadata.annotations.{escape_key(OF_TRAEFIK + 'service.serverstransport')}"
+_MIDDLEWARES = f"metadata.annotations.{escape_key(OF_TRAEFIK + 'router.middlewares')}"
+_PRIORITY = f"metadata.annotations.{escape_key(OF_TRAEFIK + 'router.priority')}"
 #: More than the length of any rule, so that a probe wins over the routes of the app (facts/traefik#rules-and-priorities).
 _FIRST = "1000000"
 _HTTPS = 443

@@ -23,6 +23,7 @@ from portkey_migrate.inspection.objects.object_rules import cleaned
 from portkey_migrate.traffic.relays.entrance import MakeEntranceSecret
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeStandbyPolicy, MakeToPolicy
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService
+from portkey_migrate.traffic.service_steps import OfServiceOnOneSide
 
 #: The kinds of an app's objects that its stand-in copies, in this order. A policy comes before the Pods that it guards.
 COPIED_KINDS = ("NetworkPolicy", "Service", "Endpoints", "EndpointSlice")
@@ -135,17 +136,11 @@ class StandInCopy(StepOnTalos):
         return fix_for_cluster_ip(refusal)
 
 
-class ReturnToStandIn(Step):
+class ReturnToStandIn(OfServiceOnOneSide):
     """In a rollback to `planned`: a Service stays on Talos for the other apps, without the node ports, address and annotations of its app."""
 
     kind = "return-to-stand-in"
-    name_format = "{kind}:target/{namespace}/{service}"
     on_rollback = OnRollback.NOTHING
-    namespace: str
-    service: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", "Service", self.namespace, self.service)
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return any(name.startswith(("object:target/Service/", "staged-sync:")) for name in recorded_changes)

@@ -15,10 +15,11 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, O
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import UDP
 from portkey_migrate.core.model.relays import OTHER_SIDE
-from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+from portkey_migrate.core.steps import OnRollback, Retry, Sharing
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeOnce
+from portkey_migrate.traffic.service_steps import OfService
 
 #: Of a Service that forwards: its own traffic policy and the targets of its UDP ports, as JSON.
 OWN_TARGETS = annotation_path("portkey-migrate.io/own-udp")
@@ -48,27 +49,17 @@ def _lasting_node(context: Context, side: str) -> str:
     return address_of(max(nodes, key=lambda node: turns.get(f"node/{node['metadata']['name']}", len(turns))))
 
 
-class _OfService(Step):
-    name_format = "{kind}:{side}/{namespace}/{service}"
-    sharing = Sharing.NONE
-    side: Side
-    namespace: str
-    service: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Service", self.namespace, self.service)
-
-
 def _existing(ref: Ref, context: Context) -> Object:
     if (found := context.get(ref).object) is None:
         raise Blocked(f"{ref} was deleted", hint=back_to_planned(context.subject))
     return found
 
 
-class MakeUdpService(_OfService, MakeOnce):
+class MakeUdpService(OfService, MakeOnce):
     """Opens a second node port for each UDP port of a Service. Each node answers there, and only with the Pods of its own cluster."""
 
     kind = "udp-service"
+    sharing = Sharing.NONE
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.namespace, f"pm-udp-{own_name(self.service)}")
@@ -84,10 +75,11 @@ class MakeUdpService(_OfService, MakeOnce):
         return {"metadata.labels": {RELAY_LABEL: self.ref(context).name}, "spec": {"type": "NodePort", "ports": ports, **kept}}
 
 
-class MakeUdpSlice(_OfService, MakeOnce):
+class MakeUdpSlice(OfService, MakeOnce):
     """Gives a Service a slice for that node port of the other cluster (facts/kubernetes#more-endpoints-for-a-service). On K3s it is empty."""
 
     kind = "udp-slice"
+    sharing = Sharing.NONE
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "EndpointSlice", self.namespace, f"{self.service}-pm-udp")
@@ -103,7 +95,7 @@ class MakeUdpSlice(_OfService, MakeOnce):
         }
 
 
-class SwitchUdpEndpoint(_OfService):
+class SwitchUdpEndpoint(OfService):
     """Fills that slice on K3s, or empties it on Talos."""
 
     kind = "switch-udp-endpoint"
@@ -116,7 +108,7 @@ class SwitchUdpEndpoint(_OfService):
         return None if observed.object is None else {"endpoints": endpoints_on(context, "target") if self.side == "source" else None}
 
 
-class DivertUdp(_OfService):
+class DivertUdp(OfService):
     """Takes the Pods out of the UDP ports of a Service, because a relay would drop its share of the datagrams.
 
     It also sets the policy Cluster. With Local, a node keeps the address of the client, and the reply would not pass it.

@@ -235,9 +235,7 @@ def _uses_ports_of_nodes(member: Member, context: Context) -> bool:
     """A DaemonSet in the network of its node that declares no port is an agent of that node. A known client serves nobody there."""
     workloads = (found for found in context.list("source", member.kind, member.namespace) if ObjectMeta(found).name == member.name)
     spec = pod_spec(member.kind, next(workloads, None))
-    ports: list[Mapping[str, Any]] = []
-    for container in containers_of(spec):
-        ports += container.get("ports") or []
+    ports = [*(container.get("ports") or ()) for container in containers_of(spec)]
     may_listen = member.kind not in ("DaemonSet", "CronJob") and not all(map(is_only_a_client, running_programs(spec)))
     serves = bool(spec.get("hostNetwork")) and (bool(ports) or may_listen)
     return not is_off(member) and (serves or any(port.get("hostPort") for port in ports))

@@ -31,7 +31,7 @@ left-out:
   Its Services, routes, names and policies stay as they are, and there is no relay: >
     addresses-can-move app-needs-no-cluster-ip app-needs-no-peer-address app-needs-no-udp-relay app-starts-without-its-hosts
     app-trusts-the-new-proxies callers-still-reach-the-app dns-has-one-owner dns-is-recorded dns-names-are-kept names-lead-to-the-app
-    node-ports-are-free only-nodes-reach-called-services relays-are-ready relays-fit routes-are-served stand-in-is-current stand-ins-are-ready
+    node-ports-are-free relays-are-ready relays-fit routes-are-served stand-in-is-current stand-ins-are-ready
     target-enforces-policies target-ingress-answers tunnel-reaches-all-routes app-has-its-addresses routes-keep-their-logins
   No workload is scaled or changed, so no deployer and no scaler has anything to correct: >
     flux-can-take-over flux-mounts-no-copied-folder flux-pause-is-tolerated gitops-pause-is-tolerated gitops-stays-paused

@@ -7,12 +7,11 @@ from portkey_migrate.apps.fence import Fence
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.core.cluster.names import FENCE
-from portkey_migrate.core.items import Recipe, undo
+from portkey_migrate.core.items import Confirm, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.relays import BY_ROUTES
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.core.steps import Step
 from portkey_migrate.data.recipe import protect_copies
 from portkey_migrate.machines.proxmox.usb import MapUsbDevice
 from portkey_migrate.moves.earlier_releases import without_relays
@@ -28,7 +27,7 @@ def for_every_release(method: Method) -> Method:
 
 
 def _forward(method: Method, app: App, inventory: AppInventory) -> Recipe:
-    """The first releases have not protected their copies, so a commit does that before its first change."""
+    """The first releases have not protected their copies, so a commit does that first, as soon as the operator has agreed."""
     with_calls = InventoryWithCalls.of(inventory)
     if method.strategy == ALL_AT_ONCE:
         recipe = _with_fences_for_calls(method.forward(app, inventory), with_calls)
@@ -40,7 +39,7 @@ def _forward(method: Method, app: App, inventory: AppInventory) -> Recipe:
         # The relays replace the way on which a move without them has led callers from Talos to K3s.
         recipe = {**recipe, "prepared": [*recipe["prepared"], *Rerouting(with_calls).stop_leading_calls()]}
     commit = recipe["committed"]
-    first = next((n for n, item in enumerate(commit) if isinstance(item, Step)), 0)
+    first = next((n + 1 for n, item in enumerate(commit) if isinstance(item, Confirm)), 0)
     return {**recipe, "committed": [*commit[:first], *protect_copies(inventory), *commit[first:]]}
 
 

@@ -179,7 +179,6 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
 
 def _commit(inventory: AppInventory) -> list[Item]:
     return [
-        *volumes.protect_copies(inventory),  # again, because an earlier release can have restored them
         *fence_host_paths(inventory),
         *(ownership.return_on_talos(inventory) if inventory.installed else give_to_deployer(inventory)),
         *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),

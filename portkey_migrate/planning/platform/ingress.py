@@ -2,15 +2,16 @@
 
 from collections.abc import Iterator
 
+from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectIndex
 from portkey_migrate.inspection.nodes.machine_data import Data
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.platform import charts, copied, talos_pools
-from portkey_migrate.traffic.acme.resolvers import WORKLOADS, Traefik, counterpart, traefiks_among
+from portkey_migrate.traffic.acme.resolvers import Traefik, counterpart, traefiks_among
 
 
 def _traefiks(index: ObjectIndex) -> list[Traefik]:
-    return list(traefiks_among((key, index.programs_of(key)) for key in index.of_kind(*WORKLOADS)))
+    return list(traefiks_among((key, index.programs_of(key)) for key in index.of_kind(*OWNERS)))
 
 
 def _is_continued(traefik: Traefik, home: Home) -> bool:

@@ -6,14 +6,13 @@ from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import Entries, Program, running_programs
-from portkey_migrate.core.cluster.workloads import pod_spec, wanted_pods
+from portkey_migrate.core.cluster.workloads import OWNERS, pod_spec, wanted_pods
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.inspection.assignment.platform_parts import product_of_image
 from portkey_migrate.inspection.network.route_addresses import TRAEFIK
 from portkey_migrate.systems.traefik import settings_of
 
-WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet")
 _DEFAULT_FILE = "acme.json"
 _SETTING = re.compile(r"(?i)certificatesresolvers\.([^.]+)\.acme(?:\.(.+))?")
 
@@ -40,7 +39,7 @@ def traefiks_among(workloads: Iterable[tuple[ObjectKey, Iterable[Program]]]) -> 
 def traefiks_of(context: Context, side: str) -> list[Traefik]:
     """Those that should run."""
     workloads = []
-    for kind in WORKLOADS:
+    for kind in OWNERS:
         for workload in filter(wanted_pods, context.list(side, kind)):
             key = ObjectKey(kind, workload["metadata"]["namespace"], workload["metadata"]["name"])
             workloads.append((key, running_programs(pod_spec(kind, workload), _config_maps(context, side, key.namespace))))

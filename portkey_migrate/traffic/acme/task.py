@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps
+from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import LogExcerpt, Unreachable
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.items import Check, Confirm, Recipe
@@ -23,7 +24,7 @@ from portkey_migrate.inspection.workloads.pod_problems import log_excerpts
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.acme import stores
-from portkey_migrate.traffic.acme.resolvers import WORKLOADS, Traefik, counterpart, traefiks_of
+from portkey_migrate.traffic.acme.resolvers import Traefik, counterpart, traefiks_of
 from portkey_migrate.traffic.acme.served import name_of_certificate, presented
 from portkey_migrate.traffic.dns import look_up
 
@@ -53,7 +54,7 @@ class CopyCertificates(Step):
         return Ref(stores.SYSTEM, self.workload_kind, self.namespace, self.workload)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        calls = [("exec", "Pod"), ("get", "ConfigMap"), *(("list", kind) for kind in (*WORKLOADS, "Pod", "Service"))]
+        calls = [("exec", "Pod"), ("get", "ConfigMap"), *(("list", kind) for kind in (*OWNERS, "Pod", "Service"))]
         return [(verb, Ref(side, kind, "", "")) for side in ("source", "target") for verb, kind in calls]
 
     def desired(self, observed: Observation, context: Context) -> Fields:

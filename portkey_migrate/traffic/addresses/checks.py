@@ -100,7 +100,7 @@ def addresses_can_move(context: Context) -> CheckResult:
 
 
 def _opened_on_talos(context: Context) -> list[str]:
-    """The private Services whose copies have no class. Earlier releases made such copies, and the class of a Service cannot be changed."""
+    """The private Services whose copies have no class. Whoever has removed it, the class of a Service cannot be set again."""
     inventory = inventory_of(context)
     opened = []
     for name, port in {_name(port): port for port in inventory.open_ports if not port.moves and not inventory.installed}.items():

@@ -8,27 +8,22 @@ from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.addresses import pools
+from portkey_migrate.traffic.service_steps import OfServiceOnOneSide
 
 _ACROSS_NAMESPACES = {annotation_path("lbipam.cilium.io/sharing-cross-namespace"): "*"}
 _PATIENCE = 30.0  # seconds. The app starts also without the address, because its users can be waiting
 
 
-class AllowSharing(Step):
+class AllowSharing(OfServiceOnOneSide):
     """Gives a Service on Talos the key with which its load balancer shares addresses. One with an address or a key from Git stays as it is."""
 
     kind = "allow-sharing"
-    name_format = "{kind}:target/{namespace}/{service}"
     on_rollback = OnRollback.UNDO_UNLESS_CHANGED
-    namespace: str
-    service: str
     key: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", "Service", self.namespace, self.service)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         kinds = {*(pool.product.pool_kind for pool in pools.pools_of(context, "target")), *pools.unread_pool_kinds(context, "target")}
@@ -82,7 +77,5 @@ def _requested(service: Object, product: pools.LoadBalancer) -> str:
 
 
 def share_addresses(inventory: AppInventory) -> list[Item]:
-    items: list[Item] = []
-    for service in dict.fromkeys((port.namespace, port.service, port.sharing_key) for port in inventory.open_ports if port.sharing_key):
-        items += [AllowSharing(*service), ShareAddress(*service)]
-    return items
+    services = dict.fromkeys((port.namespace, port.service, port.sharing_key) for port in inventory.open_ports if port.sharing_key)
+    return [*(AllowSharing(*service), ShareAddress(*service)) for service in services]

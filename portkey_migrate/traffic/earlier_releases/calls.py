@@ -20,6 +20,7 @@ from portkey_migrate.inspection.network.route_addresses import published_address
 from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
 from portkey_migrate.traffic.earlier_releases.inventory import CalledService, InventoryWithCalls
 from portkey_migrate.traffic.earlier_releases.names import calls_name
+from portkey_migrate.traffic.service_steps import OfService
 
 _SERVICE_NAME = f"metadata.labels.{escape_key('kubernetes.io/service-name')}"
 _MANAGED_BY = f"metadata.labels.{escape_key('endpointslice.kubernetes.io/managed-by')}"
@@ -28,16 +29,12 @@ _NODE_PORTS = "spec.allocateLoadBalancerNodePorts"
 _ADDRESS_TIMEOUT = 15.0
 
 
-class _CallStep(Step):
+class _CallStep(OfService):
     """A step for one Service, which several apps can call."""
 
-    name_format = "{kind}:{side}/{namespace}/{service}"
     sharing = Sharing.WITH_APPS
     on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     object_kind: ClassVar[str] = "EndpointSlice"
-    side: Side
-    namespace: str
-    service: str
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, self.object_kind, self.namespace, calls_name(self.service))

@@ -46,7 +46,7 @@ def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Cont
         if not agents:
             return pause
         if left > _SECONDS_TO_READ:
-            return _with_retry_after(pause, left - _SECONDS_TO_READ)
+            return pause.having(retry_after=left - _SECONDS_TO_READ)
         seconds_past_pause = context.seconds_since(f"wait until {name}") if pause.passes else 0.0
         comparison = _compare_tables(side, agents, context, gives_up=seconds_past_pause >= LONGEST_LAG)
     except Unreachable:
@@ -55,15 +55,11 @@ def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Cont
         return comparison
     context.state(_Comparisons)[name] = comparison
     # Reading the tables has used up some of the pause, so the step looks at the clock again at once.
-    return _with_comparison(pause, comparison) if pause.passes else _with_retry_after(pause, 0.0)
+    return _with_comparison(pause, comparison) if pause.passes else pause.having(retry_after=0.0)
 
 
 def _with_comparison(pause: CheckResult, comparison: CheckResult) -> CheckResult:
     return pause.changed(verdict=comparison.verdict, message=comparison.message) if pause.passes else pause
-
-
-def _with_retry_after(pause: CheckResult, seconds: float) -> CheckResult:
-    return pause.changed(values={**pause.values, RETRY_AFTER: seconds})
 
 
 def _compare_tables(side: Side, agents: Sequence[Object], context: Context, *, gives_up: bool) -> CheckResult:

@@ -7,7 +7,7 @@ answering at once. So a Service first selects only the relays, and gets its own 
 from collections.abc import Mapping
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.relays import ACTIVE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
@@ -15,24 +15,18 @@ from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.traffic.relays.cilium_rules import once_cilium_follows
 from portkey_migrate.traffic.relays.discovery import service_selects
 from portkey_migrate.traffic.relays.steps import ONLY_RELAYS, has_switched
+from portkey_migrate.traffic.service_steps import OfService
 
 #: Kubernetes gives one of these labels to the Pods of each Deployment, StatefulSet and DaemonSet.
 _REVISIONS = ("pod-template-hash", "controller-revision-hash")
 
 
-class _OfService(Step):
-    name_format = "{kind}:{side}/{namespace}/{service}"
+class _Selection(OfService):
     sharing = Sharing.IN_TURNS
     on_rollback = OnRollback.UNDO_UNLESS_CHANGED
-    side: Side
-    namespace: str
-    service: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Service", self.namespace, self.service)
 
 
-class SelectOnlyApp(_OfService):
+class SelectOnlyApp(_Selection):
     """Keeps a relay that becomes active out of a Service, by a label that all its Pods have. So its endpoints change only once, later."""
 
     kind = "select-only-app"
@@ -53,7 +47,7 @@ class SelectOnlyApp(_OfService):
         return ok()
 
 
-class SelectOnlyRelays(_OfService):
+class SelectOnlyRelays(_Selection):
     """Adds the label of active relays to the selector of a Service that selects one, in place of the label of `SelectOnlyApp`."""
 
     kind = "select-only-relays"

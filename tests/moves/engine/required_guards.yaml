@@ -26,7 +26,7 @@ app:
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
     images-fit-the-machines
     folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume
-    only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
+    permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
@@ -40,7 +40,7 @@ app:
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
     images-fit-the-machines
     folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume
-    only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
+    permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept

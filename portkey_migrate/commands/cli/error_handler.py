@@ -57,13 +57,9 @@ def show(error: MigrateError, arguments: Sequence[str]) -> int:
         error.hint = Hint(f"migrate {listing}", "after you have edited the plan")
     failure = Failure(error, every_fault=bool(listing), tz=UTC if "--utc" in arguments else None, with_logs=sys.stderr.isatty())
     printing.notice(failure, wide=listing == "lint" or _names_format(arguments, "wide"))
-    if wants_json(arguments):
+    if _names_format(arguments, "json"):
         printing.result(failure, "json")
     return error.exit
-
-
-def wants_json(arguments: Sequence[str]) -> bool:
-    return _names_format(arguments, "json")
 
 
 def _names_format(arguments: Sequence[str], name: str) -> bool:

@@ -56,12 +56,10 @@ class Prompter:
     def answer(self, question: str, name: str = "") -> str | None:
         if name and self.options.confirm == name:
             return name
-        if self.options.prompt is not None and isinstance(question, OpenQuestion):
-            line = self.options.prompt(question.followed_by("[y/N]"))
-            if not line:  # the question has closed, or the terminal has
-                return None
-            return line.strip() if line.strip().lower() in ("y", "yes") else ""
-        if self.options.prompt is not None:
-            reply = self.options.prompt(f"{question} [y/N] ").strip()
-            return reply if reply.lower() in ("y", "yes") else ""
-        return self.policy.answer(question) if self.policy is not None else None
+        if self.options.prompt is None:
+            return self.policy.answer(question) if self.policy is not None else None
+        if not isinstance(question, OpenQuestion):
+            line = self.options.prompt(f"{question} [y/N] ")
+        elif not (line := self.options.prompt(question.followed_by("[y/N]"))):  # the question has closed, or the terminal has
+            return None
+        return line.strip() if line.strip().lower() in ("y", "yes") else ""

@@ -134,14 +134,14 @@ def test_progress_shows_the_events_of_a_move() -> None:
         {
             "event": "step",
             "subject": "app/grocy",
-            "name": "route:source/grocy",
+            "name": "activate-relay:source/grocy/grocy",
             "verdict": "block",
             "why": "GET / 502 x12, wanted 200",
             "took": 60.0,
             "attempt": 2,
         },
         {"event": "begin", "subject": "app/grocy", "leaves": "quiesced", "reaches": "prepared", "direction": "back", "switchover": False},
-        {"event": "up", "subject": "app/grocy", "seconds": 123.0},
+        {"event": "up", "subject": "app/grocy", "for": 123.0},
         {"event": "state", "subject": "app/grocy", "state": "prepared"},
         {"event": "something-new", "subject": "app/grocy"},
     ]

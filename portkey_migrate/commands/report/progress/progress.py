@@ -167,11 +167,9 @@ class Progress:
         return [f"  ▌ {event['subject']} is down"]
 
     def _on_up(self, event: events.Up) -> list[str]:
-        seconds = event.get("for", event.get("seconds"))
-        if not isinstance(seconds, int | float):
-            return ["  ▏ Up again."]
+        seconds = event["for"]
         waited = [f"  ▏ {sentence}." for sentence in words.over_the_wait(seconds, event.get("wait", 0.0))]
-        return [f"  ▏ Was down {words.outage(float(seconds), self._limit)}. Up again.", *waited]
+        return [f"  ▏ Was down {words.outage(seconds, self._limit)}. Up again.", *waited]
 
     def _on_method(self, event: events.ChangedMethod) -> list[str]:
         return [f"  ! {words.changed_method(event['subject'], event['in_plan'], event['recorded'])}"]

@@ -17,7 +17,7 @@ from portkey_migrate.moves.kinds import lifecycle
 from tests.support.toy_moves import PLAN, Ids, advance, run_until_done
 
 CHECK = {"event": "check", "subject": "app/x", "name": "backup-is-fresh", "verdict": "warn", "why": "no backup", "took": 0.0, "guard": True}
-NOTE = {"event": "note", "text": "Warning: no passphrase", "topic": "copies-have-no-key"}
+NOTE = {"event": "note", "text": "Warning: no passphrase", "topic": "passphrase-differs"}
 
 
 @pytest.fixture

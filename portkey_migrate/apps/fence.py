@@ -37,7 +37,7 @@ from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import has_prefix
@@ -127,7 +127,7 @@ class Fence(Step):
         # A missing permission is also a 403. Only the message tells them apart.
         is_refused, state = tried["status"] == HTTPStatus.FORBIDDEN and refusal in tried["message"], "blocked" if closed else "allowed"
         if is_refused == closed:
-            return ok(f"Pod starts are {state} (checked with a dry run)", limit=FENCE_ON if closed else FENCE_OFF)
+            return ok(f"Pod starts are {state} (checked with a dry run)")
         return not_yet(f"Pod starts are not {state} yet (a dry run returned {tried['status']})")
 
 
@@ -304,7 +304,7 @@ def fences_are_in_place(context: Context) -> CheckResult:
     """The admission policies that the preparation has created exist, with their bindings."""
     made = [change.ref for change in context.changes.values() if change.ref.kind in (POLICY, BINDING)]
     missing = [str(ref) for ref in dict.fromkeys(made) if context.get(ref).object is None]
-    values = {"value": len(missing), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(missing), "threshold": 0, "cluster": "both"}
     if missing:
         again = Fix(to_copy=back_to_planned(context.subject))
         return block(f"somebody has deleted {listed(missing)}, so the app has to be prepared again", again, **values)
@@ -335,7 +335,7 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
     if runs_on_both or inventory.fences["source"] != BY_QUOTA:
         return ok("no quota blocks Pod starts on K3s", value=0, threshold=0, cluster="both")
     blocked = [str(neighbour) for neighbour in neighbours(context, inventory)]
-    values = {"value": len(blocked), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(blocked), "threshold": 0, "cluster": "source"}
     if not blocked:
         return ok(f"only the app runs in {listed(inventory.namespaces)}", **values)
     fix = ["upgrade K3s to 1.30 or newer first", "or, if these are not part of the platform, add them to `select` of the app in phases/apps.yaml"]

@@ -17,6 +17,7 @@ from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
+from portkey_migrate.core.model.shown_details import SavedSnapshot
 from portkey_migrate.core.steps import Sharing, Step
 
 # ---- status ----
@@ -43,11 +44,11 @@ def saved_snapshot(status: object, *, new: bool = False) -> CheckResult:
     """
     result, logs = value_at(status, "latestMoverStatus.result"), value_at(status, "latestMoverStatus.logs") or ""
     if result != "Successful":
-        return block(f"the latest VolSync sync ended with {result}", result=result)
+        return block(f"the latest VolSync sync ended with {result}", value=result)
     if nothing := _NOTHING.search(logs) or (None if new else _NEW.search(logs)):
-        return block(f"VolSync reports Successful, but its log says {nothing.group(0)!r}", result=result)
+        return block(f"VolSync reports Successful, but its log says {nothing.group(0)!r}", value=result)
     if found := _SAVED.search(logs):
-        return ok(f"restic snapshot {found[1]}", snapshot=found[1])
+        return ok(f"restic snapshot {found[1]}", details=SavedSnapshot(found[1]))
     return unknown("the VolSync log does not say that a snapshot was saved")
 
 
@@ -162,8 +163,8 @@ def backup_result(observed: Observation, tag: str, requested_at: str, watch: Ref
     if began is None:
         return unknown("VolSync does not say when the backup began")
     if began < requested - _ROUNDING:
-        return block("VolSync reports a sync that began before the requested backup", began=began, asked=requested)
-    return ok(f"backup finished in {status.get('lastSyncDuration')}", tag=tag, took=status.get("lastSyncDuration"))
+        return block("VolSync reports a sync that began before the requested backup", value=began, threshold=requested)
+    return ok(f"backup finished in {status.get('lastSyncDuration')}")
 
 
 # ---- backups on a target without a GitOps engine ----

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model.results import LOSS, CheckResult, Settler
+from portkey_migrate.core.model.results import CheckResult, Settler
 
 CheckFunction = Callable[[Context], CheckResult]
 
@@ -53,7 +53,7 @@ class CheckDefinition(_Options):
 
     def weigh(self, result: CheckResult) -> CheckResult:
         """The result as it counts. A check that only warns refuses nothing but a known loss."""
-        is_too_severe = not self.blocks and result.verdict in ("block", "unknown") and LOSS not in result.values
+        is_too_severe = not self.blocks and result.verdict in ("block", "unknown") and not result.loss
         return result.changed(verdict="warn", fix=result.remedies) if is_too_severe else result
 
     @property

@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fixes, HowToAccept
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.findings import FINDINGS, Finding, Loss
-from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_EVENING, FOR_THE_QUESTION, LOSS, CheckResult, block
+from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed
 
@@ -31,7 +31,7 @@ def report(context: Context, name: str, objects: Iterable[str], what: str, fix: 
     findings = [Finding(subject, name, object_) for object_ in [*objects] or [""]]
     is_loss = isinstance(FINDINGS[name], Loss)
     if is_loss:
-        values |= {LOSS: f"{subject}:{name}", FOR_THE_QUESTION: f"Known loss: {what}."}
+        values |= {"loss": f"{subject}:{name}", "for_the_question": f"Known loss: {what}."}
     result = judged(context.plan, findings, block(what, fix, **values))
     if is_loss and not result.passes and (context.rolling_back or _has_stopped(context, subject)):
         return result.changed(verdict="warn", fix=result.remedies)
@@ -47,13 +47,13 @@ def judged(plan: Plan, findings: Sequence[Finding], refusal: CheckResult) -> Che
     if covered and blocking:  # the message names the other objects too
         result = result.changed(message=f"{result.message} (the plan accepts only {listed([finding.object for finding in covered])})")
     if covered:
-        result = result.changed(values={**result.values, ACCEPTED: dict.fromkeys(map(str, covered), result.message)})
+        result = result.having(accepted=dict.fromkeys(map(str, covered), result.message))
     if blocking:
         return result.changed(fix=[*result.fixes, *_how_to_accept(plan, blocking, has_remedy=bool(result.fixes))])
     result = result.changed(message=f"accepted by the plan: {refusal.message}", fix=())
     if isinstance(FINDINGS[findings[0].name], Loss):
         return result.changed(verdict="ok")
-    return result.changed(verdict="warn", values={FOR_THE_QUESTION: f"Known risk: {refusal.message}.", FOR_THE_EVENING: True, **result.values})
+    return result.changed(verdict="warn").having(for_the_question=result.for_the_question or f"Known risk: {refusal.message}.", for_the_evening=True)
 
 
 def _how_to_accept(plan: Plan, findings: Sequence[Finding], *, has_remedy: bool) -> list[HowToAccept]:

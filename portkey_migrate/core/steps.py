@@ -50,12 +50,6 @@ class _Dataclass:
         return f"{type(self).__qualname__}({values})"
 
 
-#: A value of a result of `verify` that is not final yet: the work has advanced since the last look, so the time-out begins again.
-HAS_ADVANCED = "has_advanced"
-#: A value of a result of `verify`: if the step fails, the next command can go on with its work. An automatic rollback would delete that.
-CAN_RESUME = "can_resume"
-
-
 class OnRollback(Enum):
     """What a rollback does about a step. Those that undo it differ in what happens if somebody else has changed the object since."""
 

@@ -4,7 +4,7 @@ import json
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from functools import wraps
 from typing import Any
 
@@ -23,14 +23,14 @@ from portkey_migrate.apps.volsync import (
 )
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, CheckFunction, check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import CLUSTERS, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
 from portkey_migrate.inspection.assignment.deployers import deployer_of
@@ -104,13 +104,7 @@ def _saved(source: Mapping[str, Any], side: str, *, new: bool) -> CheckResult:
     status = source.get("status") or {}
     is_unchecked = not uses_restic(source) and value_at(status, "latestMoverStatus.result") == "Successful"
     result = warn(f"VolSync reports Successful, which was not checked: {_OTHER_MOVER}") if is_unchecked else saved_snapshot(status, new=new)
-    return result.changed(values={"threshold": "snapshot ID saved", "cluster": side, **_status_values(status), **result.values})
-
-
-def _status_values(status: Mapping[str, Any]) -> dict[str, Any]:
-    began = last_sync_start(status)
-    values = {"value": value_at(status, "latestMoverStatus.result"), "ended": status.get("lastSyncTime"), "tag": status.get("lastManualSync")}
-    return {**values, "begun": None if began is None else datetime.fromtimestamp(began, tz=UTC).isoformat()}
+    return result.having(value=value_at(status, "latestMoverStatus.result"), threshold="snapshot ID saved", cluster=side)
 
 
 @check(
@@ -132,7 +126,7 @@ def keeps_enough(source: Mapping[str, Any], now: datetime) -> CheckResult:
     # One snapshot can satisfy several rules, so only the largest one counts. For restic, -1 means all.
     counts = [KEEPS if (number := int(retain.get(key) or 0)) < 0 else number for key in _KEPT]
     count = max(*counts, _kept_within(str(retain.get("within") or ""), str(value_at(source, "spec.trigger.schedule") or ""), now))
-    values = {"value": count or 1, "threshold": KEEPS, "cluster": "source"}
+    values: Marks = {"value": count or 1, "threshold": KEEPS, "cluster": "source"}
     if count < KEEPS:
         reason = "" if retain else "; the ReplicationSource has no retain"  # then restic deletes all snapshots but the last one
         return block(f"restic keeps only {count or 1} snapshot{'s' if count > 1 else ''}, at least {KEEPS} are required{reason}", _RETAIN, **values)
@@ -157,7 +151,7 @@ def _kept_within(duration: str, schedule: str, now: datetime) -> int:
 def volsync_is_idle(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """No backup of the app is running. VolSync would report the running backup as the one that the move requests."""
     free, reason = is_idle(source)
-    values = {"value": reason, "threshold": "no lastSyncStartTime", "cluster": "source"}
+    values: Marks = {"value": reason, "threshold": "no lastSyncStartTime", "cluster": "source"}
     if context.key and value_at(source, "spec.trigger.manual") == f"{context.key}-backup":
         return ok("the running backup is the one that this move requested; the request took effect although its reply was lost", **values)
     if not free:
@@ -186,7 +180,7 @@ def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any])
         if (side, ObjectMeta(other).name) != ("source", ref.name)
         and _repository(context, side, ref.namespace, value_at(other, SECRET_FIELD)) == repository
     ]
-    values = {"value": 1 + len(other_writers), "threshold": 1, "cluster": "both"}
+    values: Marks = {"value": 1 + len(other_writers), "threshold": 1, "cluster": "both"}
     if other_writers:
         return block(f"{', '.join(other_writers)} writes to the same backup repository", _OWN_REPOSITORY, **values)
     return ok(f"only {ref.name} writes to the repository", **values)
@@ -233,7 +227,7 @@ def target_repository_is_its_own(context: Context) -> CheckResult:
         return skip("the Talos cluster does not exist yet, so it backs up nothing", cluster="target")
     pairs = list(_pairs(context))
     same = [name for name, source, target in pairs if source == target]
-    values = {"value": len(same), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(same), "threshold": 0, "cluster": "both"}
     if same:
         return block(f"these backups on Talos would write to the same repository as K3s: {', '.join(same)}", _OWN_REPOSITORY, **values)
     own = _backups(context, "source") if context.inventory is not None else ()
@@ -285,7 +279,7 @@ def _target_is_real(context: Context, ref: Ref) -> CheckResult:
         job = Ref("target", "Job", *mover_of(f"{ref.namespace}/{ref.name}"))
         problem, fix = explain(context, job, [pod for pod in context.list("target", "Pod", ref.namespace) if owner_of(pod) == ("Job", job.name)])
         what = f"the mover {job.name} has not finished: {problem}" if problem else "the first backup on Talos is running"
-        return not_yet(what, watch, "the first backup on Talos", cluster="target", **{RETRY_AFTER: 10.0}).changed(fix=fix)
+        return not_yet(what, watch, "the first backup on Talos", cluster="target", retry_after=10.0).changed(fix=fix)
     return _saved(source, "target", new=True)
 
 
@@ -301,7 +295,7 @@ def backups_can_continue(context: Context) -> CheckResult:
     sources = ((ref, context.get(ref).object) for ref in _backups(context, "source"))
     results = (result for ref, source in sources if source is not None for result in _obstacles(context, ref, source))
     worst = worst_of(results, ok("no backup needs anything that Talos is known to lack"))
-    return worst.changed(values={**worst.values, "cluster": "both"})
+    return worst.having(cluster="both")
 
 
 def _names_of(context: Context, side: str, kind: str) -> list[str] | None:

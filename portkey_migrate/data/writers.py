@@ -17,11 +17,20 @@ from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec, stopped_fields
 from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, Ref, Side, Volume, matches, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.volumes.folder_users import pods_in_folders
-from portkey_migrate.inspection.nodes.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
+from portkey_migrate.inspection.nodes.node_liveness import (
+    UsedNodes,
+    allow_silent_node,
+    app_pods,
+    claims_of,
+    copy_pods,
+    nodes_of,
+    nodes_responded,
+    record_nodes,
+)
 from portkey_migrate.inspection.nodes.waiting import before_the_drain
 from portkey_migrate.inspection.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.systems.ceph import ceph_of
@@ -57,7 +66,7 @@ def _quiet(context: Context, side: Side) -> CheckResult:
     inventory, pods = inventory_of(context), app_pods(context, side)
     attached = _attached(context, side)
     record_nodes(context, side, pods, attached)
-    values: dict[str, Any] = {"value": len(pods), "threshold": 0, "cluster": side}
+    values: Marks = {"value": len(pods), "threshold": 0, "cluster": side}
     for member in inventory.members:
         workload = next((one for one in context.list(side, member.kind, member.namespace) if one["metadata"]["name"] == member.name), None)
         if workload is not None and not matches(workload, stopped_fields(member)) and not _is_held_by_fence(context, side, member):
@@ -158,7 +167,7 @@ def volume_has_no_writer(context: Context) -> CheckResult:
     """No client has the app's image open for writing, except for Pods that this move has already started on Talos."""
     volumes, watchers = inventory_of(context).images, _watchers(context)
     open_images = {volume.image: others for volume in volumes if (others := _other_clients(context, volume, watchers[volume.image]))}
-    values: dict[str, Any] = {"value": sum(map(len, open_images.values())), "threshold": 0, "cluster": "ceph"}
+    values: Marks = {"value": sum(map(len, open_images.values())), "threshold": 0, "cluster": "ceph"}
     if not open_images:
         return ok(f"{', '.join(watchers)}: no watcher", **values)
     details = ", ".join(f"{image} is open on {', '.join(clients)}" for image, clients in open_images.items())
@@ -218,7 +227,7 @@ def _one_writer(context: Context, side: str) -> CheckResult:
     nodes, unused = nodes_of(pods), _unused_images(context, side) if all_run else set()
     addresses: dict[str, str] = {}
     for image, clients in _watchers(context).items():
-        values: dict[str, Any] = {"value": len(clients), "threshold": 1, "cluster": side}
+        values: Marks = {"value": len(clients), "threshold": 1, "cluster": side}
         if image in unused:
             if clients:
                 return not_yet(f"no Pod mounts {image}, but it is open on {', '.join(clients)}", waits_for="the image to be unmapped", **values)
@@ -235,7 +244,7 @@ def _one_writer(context: Context, side: str) -> CheckResult:
             )
         addresses[image] = clients[0]
     message = f"only {', '.join(nodes)} has the RBD image open" if nodes else "no Pod runs, and no client has the RBD image open"
-    return ok(message, value=1, threshold=1, cluster=side, nodes=nodes, addresses=addresses)
+    return ok(message, value=1, threshold=1, cluster=side, details=UsedNodes(nodes, addresses))
 
 
 def _unused_images(context: Context, side: str) -> set[str]:
@@ -268,7 +277,7 @@ def folders_have_no_other_writers(context: Context) -> CheckResult:
     contested = sorted({share for _, share, writes in users if writes and not _may_have_other_writers(share, inventory)})
     writers = sorted({name for name, share, writes in users if writes and share in contested})
     permitted, readers = (sorted({name for name, _, writes in users if writes is wanted}) for wanted in (True, False))
-    values = {"value": len(writers), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(writers), "threshold": 0, "cluster": "both"}
     if writers:
         fix: Fixes = [
             "add them to the members of the app, wait until their Pods have ended, or mount the directory there with readOnly: true",
@@ -279,7 +288,7 @@ def folders_have_no_other_writers(context: Context) -> CheckResult:
     result = f"{who} to {', '.join(inventory.shares)}{f'; read by {listed(readers)}' if readers else ''}"
     if context.app is not None and not context.app.snapshot.run:
         why = "no snapshot is taken of the app's shares, so only your own backups have earlier versions of the files"
-        return warn(why, "set `snapshot` for the app in phases/apps.yaml", access=result, **values)
+        return warn(why, "set `snapshot` for the app in phases/apps.yaml", **values).having(value=result)
     return ok(result, **values)
 
 

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
+from portkey_migrate.core.model.shown_details import WaitLimit
+
 
 @dataclass
 class Outage:
@@ -38,7 +40,7 @@ def outages(transitions: Sequence[Any]) -> list[Outage]:
 def connection_wait(move: Any, rows: Iterable[Any]) -> float:
     """The limit in seconds for the connections that have waited for a transition. 0: it has recorded none."""
     results = (row.result for row in rows if row.transition == move.id and row.name.startswith("lead-back:") and row.result is not None)
-    return max((float(result.values.get("connection_wait", 0)) for result in results), default=0.0)
+    return max((float(WaitLimit.required(result).connection_wait) for result in results), default=0.0)
 
 
 def is_commit(move: Any) -> bool:

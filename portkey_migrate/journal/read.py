@@ -17,7 +17,6 @@ from typing import Any
 
 from portkey_migrate.core.errors import Holder, MigrateError
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model.results import EXPECTED_DOWNTIME
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FINISH_TASK, NOWHERE, ROLLING, method_text
 from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.journal import file, formats, lock, trust
@@ -286,7 +285,7 @@ def _past(db: sqlite3.Connection, subject: str) -> Past:
     """Reads only rows with an effect, an estimate, figures of waits, or a look at kept files: about 30 of the 150 rows of a committed app."""
     moves = select(db, Transition, "WHERE subject = ? ORDER BY id", (subject,))
     is_wanted = """instr(item, '"effect"') OR instr(item, '"lead-back"') OR name GLOB 'copy-restore:*' OR name GLOB 'copy-timed:*'"""
-    has_estimate = f"instr(result, '{EXPECTED_DOWNTIME}')"
+    has_estimate = "instr(result, 'expected_downtime')"  # a field of `EstimateSummary`
     has_count = "name GLOB 'count-connections:*'"
     with_effect = f'WHERE "transition" = ? AND done_at IS NOT NULL AND ({is_wanted} OR {has_estimate} OR {has_count}) ORDER BY n'
     rows = [row for move in moves for row in select(db, Row, with_effect, (move.id,))]

@@ -4,7 +4,6 @@ from collections.abc import Iterable
 from typing import Any
 
 from portkey_migrate.core.errors import UnknownName
-from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT
 from portkey_migrate.journal.rows import Transition
 from portkey_migrate.journal.stored_texts import Purpose
 
@@ -46,10 +45,10 @@ def leftovers(rows: Iterable[Any]) -> list[str]:
 
     One sentence for each object, with the command that deletes it if there is one.
     """
-    results = [row.result for row in rows if row.result is not None and LEFTOVER in row.result.values]
+    results = [row.result for row in rows if row.result is not None and row.result.leftover]
     sentences = []
     for result in results:
-        text = result.values.get(LEFTOVER_TEXT, result.message)
-        what = "only these saved files" if LEFTOVER_TEXT in result.values else "it with all its contents"  # such a text ends with a claim that stays
+        text = result.leftover_text or result.message
+        what = "only these saved files" if result.leftover_text else "it with all its contents"  # such a text ends with a claim that stays
         sentences.append(f"{text}. To delete {what}: `{result.fix}`" if result.fix else text)
     return sentences

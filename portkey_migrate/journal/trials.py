@@ -62,5 +62,5 @@ def latest_trials(db: sqlite3.Connection) -> dict[str, RecordedTrial]:
 def _verdict_of(db: sqlite3.Connection, run: Transition) -> Verdict | None:
     for row in select(db, Row, 'WHERE "transition" = ? AND name = ?', (run.id, JUDGING_STEP)):
         if row.result is not None and row.done_at is not None:
-            return Verdict(run.id, TrialResult(**row.result.values))
+            return Verdict(run.id, TrialResult.required(row.result))
     return None

@@ -5,12 +5,12 @@ from datetime import datetime
 from itertools import takewhile
 
 from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.model.shown_details import NO_COUNT, ConnectionCount
 from portkey_migrate.journal import outages
 lazy from portkey_migrate.journal.rows import Row, Transition
 
 COUNT = "count-connections:"  # begins the name of that row
 TOPIC = "downtime"  # among the facts of an app
-_NOT_COUNTED = ok("connections not counted", given_up=None)
 
 
 def start_of_count(moves: Sequence[Transition]) -> datetime | None:
@@ -24,12 +24,12 @@ def start_of_count(moves: Sequence[Transition]) -> datetime | None:
 def counted(after: Transition, moves: Sequence[Transition], rows: Iterable[Row]) -> CheckResult:
     """The count for the downtime to which the transition `after` belongs. `moves`: those of its app, the oldest first.
 
-    Its value `given_up` is None if the count is missing or has failed.
+    It has `NO_COUNT` if the count is missing or has failed.
     """
     later = takewhile(lambda move: move.down_from is None, (move for move in moves if move.id > after.id))
     ids = {after.id, *(move.id for move in later)}
     results = (row.result for row in rows if row.transition in ids and row.name.startswith(COUNT))
-    return next((result for result in results if result is not None and "given_up" in result.values), _NOT_COUNTED)
+    return next((result for result in results if result is not None and ConnectionCount.of(result)), ok("connections not counted", details=NO_COUNT))
 
 
 def of_last_downtime(moves: Sequence[Transition], rows: Sequence[Row]) -> str:

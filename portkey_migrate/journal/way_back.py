@@ -21,7 +21,7 @@ from collections.abc import Set as AbstractSet
 from enum import Enum, auto
 from typing import NamedTuple
 
-from portkey_migrate.core.model.results import VOLUME_MACHINES
+from portkey_migrate.core.model.shown_details import OldVolumes
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FREE_K3S_DISKS, STOPPED_NODE
 from portkey_migrate.journal.rows import CheckRecord, Subject
 
@@ -91,8 +91,8 @@ def way_back(app: Subject, records: Sequence[CheckRecord], k3s: K3s, *, is_close
 def _machines_of_volumes(app: Subject, records: Sequence[CheckRecord]) -> Sequence[str]:
     """The name "" stands for an unknown machine. A move that a restore has inferred from the clusters has no entry checks."""
     for record in reversed(records):
-        if VOLUME_MACHINES in record.result.values:
-            return list(record.result.values[VOLUME_MACHINES])
+        if found := OldVolumes.of(record.result):
+            return found.volume_machines
     return [""] if app.method == "copy" else []
 
 

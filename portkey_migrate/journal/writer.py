@@ -21,7 +21,7 @@ from portkey_migrate.core.cluster.names import key_prefix
 from portkey_migrate.core.errors import Holder, JournalUnusable, WrongCluster
 from portkey_migrate.core.model import Change, Direction, Plan, Ref
 from portkey_migrate.core.model.effects import LOST_COMPUTER
-from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.ports import Clock, Ids
 from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.journal import file, hmac_keys, lock, open_warnings, state_files, statements, trust
@@ -377,7 +377,7 @@ class Journal(Queries):
     def resolve(self, transition_id: int, n: int, as_: Literal["done", "undone"], who: str) -> Row:
         """Records the operator's statement that the call of this row was successful, or that it was not and has to be repeated."""
         now = when(self._clock.now())
-        result = CheckResult("ok", {"resolved_as": as_, "by": who}, f"{who} has recorded the step as {as_}")
+        result = ok(f"{who} has recorded the step as {as_}", value=as_)
         stored, done_at = (result_text(result), now) if as_ == "done" else (None, None)
         values = {"its_transition": transition_id, "its_n": n, "reply": f"resolved {as_} by {who}", "result": stored, "done_at": done_at}
         self._commits.write(lambda db: require_one_row(db.execute(statements.RESOLVE, values), self._commits.path))

@@ -6,7 +6,7 @@ from typing import Any
 
 from portkey_migrate.apps.workloads.next_pods import obstacles_to_restart
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
+from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, is_of_longhorn, name_of
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
@@ -15,11 +15,8 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import (
-    ABOUT_THE_DRAIN,
-    FOR_THE_QUESTION,
-    RECORDED_ANSWERS,
-    SEND_AGAIN,
     CheckResult,
+    Marks,
     block,
     not_yet,
     ok,
@@ -35,7 +32,7 @@ from portkey_migrate.inspection.assignment.pods import apps_of_pod, interrupted_
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.nodes.placement import device_of, is_selected, place, places_of
-from portkey_migrate.inspection.nodes.waiting import unaccepted_waits
+from portkey_migrate.inspection.nodes.waiting import AppBeforeDrain, WaitingApps, unaccepted_waits
 from portkey_migrate.inspection.storage.longhorn import ALLOW_THE_DRAIN, show_replicas
 from portkey_migrate.inspection.workloads.images import digests_of
 from portkey_migrate.machines.longhorn_drain import apps_with_shares_on, refusal_of_settings
@@ -88,15 +85,14 @@ class Drain(_OfDrain):
         if not waiting and left.get("protected"):
             why = f"Longhorn protects {', '.join(left['protected'])} while {self.node} has an attached volume or a last replica"
             fix = show_replicas(context, self.side), f"If no app needs a last replica any more, {ALLOW_THE_DRAIN}"
-            return not_yet(why, None, "Longhorn to release the node", **{RETRY_AFTER: 2.0}).changed(fix=fix)
+            return not_yet(why, None, "Longhorn to release the node", retry_after=2.0).changed(fix=fix)
         if not waiting:
             return ok(f"no Pod is left on {self.node}")
         return not_yet(
             f"{count(len(waiting), 'Pod has', 'Pods have')} not terminated: {', '.join(waiting[:5])}",
             Ref(self.side, "Drain", "", ""),
             "Pods to terminate",
-            left=waiting,
-            **{SEND_AGAIN: bool(left["pods"])},  # such as a Pod that Longhorn has released
+            send_again=bool(left["pods"]),  # such as a Pod that Longhorn has released
         )
 
 
@@ -162,10 +158,10 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     bound = [(pod, device) for pod in moving if (device := device_of(pod))]
     waiting = [*bound, *place((pod for pod in moving if not device_of(pod)), places)]
     refused = [(pod, why) for pod, why in waiting if not may_wait(pod, context.node, context)]
-    values: dict[str, Any] = {"value": len(refused), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(refused), "threshold": 0, "cluster": "source"}
     interrupted = {*interrupted_apps(context, "source", context.node.name), *apps_with_shares_on(context, context.node.name)}
     if down := [app for app in context.plan.apps if app in interrupted]:
-        values |= {FOR_THE_QUESTION: f"Requests to {listed(down)} can fail until the Pods run again.", ABOUT_THE_DRAIN: True}
+        values |= {"for_the_question": f"Requests to {listed(down)} can fail until the Pods run again.", "about_the_drain": True}
     if refused and k3s_is_unused(context.plan, read_assignment(context), context.migration.reached):
         return warn(f"all apps and users have left K3s, so these Pods may wait: {listed([name_of(pod) for pod, _ in waiting])}", **values)
     if refused:
@@ -207,8 +203,8 @@ def waiting_apps_can_move(context: Context) -> CheckResult:
                 what = f"{app} could not move after this drain: its database {member.name} has to run on K3s for that, and selects only this node"
                 return block(what, f"let {member.kind} {member.name} run on another K3s node too", cluster="source")
         answers = {entry.place.key: entry.answer.stored() for entry in read_answers(context, inventory)[0] if not entry.has_failed}
-        records[f"app/{app}"] = {"answers": answers, "digests": digests_of(pods)}
-    return ok(f"recorded {listed([*records])}" if records else "no app will wait", cluster="source", **{RECORDED_ANSWERS: records})
+        records[f"app/{app}"] = AppBeforeDrain(answers, digests_of(pods))
+    return ok(f"recorded {listed([*records])}" if records else "no app will wait", cluster="source", details=WaitingApps(records))
 
 
 def hosts_that_wait(context: Context, node: Node) -> set[str]:
@@ -262,7 +258,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
     sides = [side for side in ("source", "target") if side in context.systems]
     moving = [(side, pod) for side in sides for pod in pods_on(context, context.node.name, side)]
     alone = sorted(name_of(pod) for _, pod in moving if not controller_of(pod))
-    values: dict[str, Any] = {"value": len(moving) - len(alone), "threshold": len(moving), "cluster": "both"}
+    values: Marks = {"value": len(moving) - len(alone), "threshold": len(moving), "cluster": "both"}
     if alone:
         pods = ((side, ObjectMeta(pod)) for side, pod in moving if not controller_of(pod))
         deletions = [Fix(to_copy=KUBECTL.line(context, side, pod.namespace, "delete", f"pod/{pod.name}")) for side, pod in pods]

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from portkey_migrate.apps.objects.carrying import CarrySetting
 from portkey_migrate.apps.objects.changes import scaled
-from portkey_migrate.apps.objects.state import IMAGE, NEEDS_NO_START, SETTINGS, STATES, AppOnCluster
+from portkey_migrate.apps.objects.state import IMAGE, SETTINGS, AppOnCluster, RecordedStates
 from portkey_migrate.apps.secrets.remedies import SEAL_FOR_BOTH
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off, stopped_fields
@@ -45,11 +45,12 @@ class Record:
         moves, ahead = in_effect(journal.transitions(subject)), None
         prepared = max((move.id for move in moves if "planned" in (move.leaves, move.reaches) and move.ended), default=0)
         for row in (row for move in moves if move.id >= prepared for row in journal.rows(move.id)):
-            values = row.result.values if row.result is not None else {}
-            self.digests.update(str(values.get("value")).split(", ") if row.name == "images-are-equal" else ())
-            self.unread.update(values.get("unread", ()) if STATES in values else ())
-            ahead = values.get(STATES, ahead)
-            if NEEDS_NO_START in values or (row.attempt and (row.item.get("effect") == "starts:target" or STATES in values)):
+            if row.name == "images-are-equal" and row.result is not None:
+                self.digests.update(str(row.result.value).split(", "))
+            if recorded := RecordedStates.of(row.result):
+                self.unread.update(recorded.unread)
+                ahead = recorded.states
+            if (recorded and recorded.needs_no_start) or (row.attempt and (row.item.get("effect") == "starts:target" or recorded)):
                 self.has_run = True
                 self._add({side: self.unpinned(state) for side, state in (ahead or {}).items()})
 

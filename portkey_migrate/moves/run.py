@@ -11,7 +11,7 @@ from portkey_migrate.core import events
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.items import Item
-from portkey_migrate.core.model.results import NORMAL_FOR, PROGRESS, CheckResult
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.ports import OperatorPrompt
 from portkey_migrate.journal.rows import Row, Transition
 from portkey_migrate.moves.subjects.shared_steps import SharedSteps
@@ -77,8 +77,8 @@ class Run:
             if passed - reported_at < REPORT_INTERVAL and reported_reason == result.waits_for:
                 return
             reported_at, reported_reason = passed, result.waits_for
-            is_normal = passed < result.values.get(NORMAL_FOR, 0.0)
-            self.report_wait(row.name, result.message, passed, result.waits_for, result.values.get(PROGRESS), is_normal=is_normal)
+            is_normal = passed < result.normal_seconds
+            self.report_wait(row.name, result.message, passed, result.waits_for, result.progress, is_normal=is_normal)
 
         left = self.hooks.seconds_until_rollback()
         if left is None or left >= timeout:

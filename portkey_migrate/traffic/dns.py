@@ -8,7 +8,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
@@ -19,7 +18,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Question, Recipe
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Ref, Side, Task, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
-from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, CheckResult, block, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, MOVE_INGRESS_ADDRESS
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
@@ -146,12 +145,12 @@ def names_lead_to_the_app(context: Context) -> CheckResult:
     other = OTHER_SIDE[side]
     names = look_up(context, [inventory_of(context)], as_recorded=context.rolling_back)
     wrong = [name for name in names if name.has_record_for(other) and not name.moved_by]
-    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": side}
+    values: Marks = {"value": len(wrong), "threshold": 0, "cluster": side}
     lost = next(names_without_address(context), None) if not all(name.sides for name in names) else None
     if lost is not None and not lost.passes:
         # A rollback has to end, and in an all-at-once migration other apps can still be down. Their commit is refused instead.
         can_stop = inventory_of(context).moves_alone and not context.rolling_back
-        return lost.changed(values={**lost.values, **values}) if can_stop else warn(lost.message, lost.remedies, **values)
+        return lost.having(**values) if can_stop else warn(lost.message, lost.remedies, **values)
     if not wrong:
         return ok(_summary(names, side), **values) if names else skip("the app has no host name")
     if not inventory_of(context).moves_alone:
@@ -176,7 +175,7 @@ def no_name_needs_talos(context: Context) -> CheckResult:
     if not context.migration.reached(context.subject, "prepared"):
         return skip("Talos sends no users to the app")
     wrong = [name for name in look_up(context, [inventory], as_recorded=True) if name.has_record_for("target")]
-    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(wrong), "threshold": 0, "cluster": "target"}
     if wrong:
         message = f"users reach the app through its routes on Talos, which would be deleted: {listed([name.name for name in wrong], _SHOWN)}"
         return block(message, _fix(wrong, "source"), **values)
@@ -202,12 +201,12 @@ def _no_host_name_ends(context: Context) -> CheckResult:
     inventories = begun_apps(context)
     names = look_up(context, inventories)
     wrong = [name for name in names if name.has_record_for("source")]
-    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(wrong), "threshold": 0, "cluster": "both"}
     if wrong:
         what = f"these DNS names point to an IP address that is lost when K3s is decommissioned: {listed([name.text for name in wrong], _SHOWN)}"
         return block(what, _fix(wrong, "target"), **values)
     statement = " ".join(filter(None, (_to_confirm(names, inventories), _ending_ports(context, "Talos"))))
-    return ok(_summary(names, "target"), **values, **({FOR_THE_QUESTION: statement} if statement else {}))
+    return ok(_summary(names, "target"), **values, for_the_question=statement)
 
 
 def _all_apps_are_committed(context: Context) -> bool:
@@ -233,13 +232,13 @@ def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult
 
 def _no_record_leads_to(context: Context, address: str, names: Sequence[Name]) -> CheckResult:
     wrong = [name.name for name in names if address in name.sides]
-    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(wrong), "threshold": 0, "cluster": "source"}
     if wrong:
         fix = f"change these DNS records from {address} to an IP address that stays with K3s, and run the command again"
         return block(f"these DNS names point to this node, whose IP address K3s will lose: {listed(wrong, _SHOWN)}", fix, **values)
     users_are_on_talos = any(name.leads_only_to("target") for name in names) and _all_apps_are_committed(context)
     statement = _ending_ports(context, "Talos" if users_are_on_talos else "a node that stays in K3s")
-    values |= {FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True} if statement else {}
+    values |= {"for_the_question": statement, "about_the_drain": bool(statement)}
     return ok("no DNS name of an app points to this node", **values)
 
 
@@ -265,7 +264,7 @@ def names_lead_to_talos(context: Context) -> CheckResult:
     inventories = begun_apps(context)
     names = look_up(context, inventories)
     wrong = [name for name in names if name.has_record_for("source") and not name.moved_by]
-    values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(wrong), "threshold": 0, "cluster": "both"}
     on_k3s = [name for name in names if name.leads_to("source") and not name.moved_by]
     if on_k3s and context.talos_comes_in_the_downtime:
         lost = ending_addresses(context)
@@ -273,11 +272,11 @@ def names_lead_to_talos(context: Context) -> CheckResult:
         values["value"] = len(wrong)
         if not wrong:
             fixed = _fixed_addresses(name for name in names if name.name in lost)
-            return ok("no DNS record has to change", **values, **{FOR_THE_QUESTION: " ".join(["No DNS record of a route has to change.", *fixed])})
+            return ok("no DNS record has to change", **values, for_the_question=" ".join(["No DNS record of a route has to change.", *fixed]))
     if wrong and not context.has_target:
         ending = f"These names point to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets a new IP address, you have to change DNS."
         ending = " ".join([ending, *_fixed_addresses(names)])
-        return warn(f"{count(len(wrong), 'name points', 'names point')} to a K3s IP address", **values, **{FOR_THE_QUESTION: ending})
+        return warn(f"{count(len(wrong), 'name points', 'names point')} to a K3s IP address", **values, for_the_question=ending)
     router = "Change any port forwarding on your router in the same way."
     changes = f"Change these DNS records: {_changes(wrong, 'target', len(wrong))}. {router}" if wrong else ""
     statement = " ".join(filter(None, (changes, _to_confirm(names, inventories))))

@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.workloads import is_on
 from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
-from portkey_migrate.core.model.results import CheckResult, block, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.network.route_addresses import readable
@@ -53,7 +53,7 @@ def dns_names_are_kept(context: Context) -> CheckResult:
         reason = f"external-dns has {' and '.join(policies)}, so it deletes no record of K3s" if policies else "the app is not external-dns"
         return ok(reason, cluster="target")
     missing = sorted(host_names(context, "source") - host_names(context, "target"))
-    values = {"value": len(missing), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(missing), "threshold": 0, "cluster": "target"}
     if missing:
         fix = "move the other apps first, or give it the policy upsert-only or another txtOwnerId on Talos"
         result = block if is_created else warn  # GitOps can create it with other arguments. The check runs again before it starts
@@ -77,15 +77,14 @@ def _annotated_names(manifest: Mapping[str, Any] | None) -> list[str]:
 def dns_has_one_owner(context: Context) -> CheckResult:
     """The external-dns of only one cluster owns the host's DNS records. Two owners would overwrite each other."""
     source, target = _owners(context, "source"), _owners(context, "target")
-    values: dict[str, Any] = {"source": ", ".join(sorted(source)) or "none", "target": ", ".join(sorted(target)) or "none"}
     both = sorted(source if _NO_REGISTRY in target else target if _NO_REGISTRY in source else source & target)
-    values |= {"value": len(both), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(both), "threshold": 0, "cluster": "both"}
     if both and not _excluded(context):
         fix = FileEdit("commit a change for Talos: turn external-dns off, set another txtOwnerId, or exclude the app's routes with the annotation")
         return block(f"external-dns uses the same owner id on both clusters: {', '.join(both)}", fix, **values)
     if both:
         return ok(f"both clusters use the owner id {', '.join(both)}, but the app's routes on Talos are excluded", **values)
-    return ok(f"owner id on K3s: {values['source']}; on Talos: {values['target']}", **values)
+    return ok(f"owner id on K3s: {', '.join(sorted(source)) or 'none'}; on Talos: {', '.join(sorted(target)) or 'none'}", **values)
 
 
 def _owners(context: Context, side: str) -> set[str]:

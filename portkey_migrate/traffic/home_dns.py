@@ -11,7 +11,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, skip
+from portkey_migrate.core.model.results import CheckResult, skip
 from portkey_migrate.core.model.tasks import Words
 from portkey_migrate.core.ports import HomeNetwork
 from portkey_migrate.core.text import listed
@@ -87,7 +87,7 @@ def names_outlast_k3s(context: Context) -> CheckResult:
     if used:
         statement += f" The move queries {listed(sorted(used))}, which must not forward to {app}."
     result = counted(problems, f"the downtime needs no DNS name from {app}", "source")
-    return result.changed(values={**result.values, FOR_THE_QUESTION: f"{statement} {result.values.get(FOR_THE_QUESTION, '')}".rstrip()})
+    return result.having(for_the_question=f"{statement} {result.for_the_question}".rstrip())
 
 
 def _custom_dns(context: Context, assignment: Assignment) -> Iterator[CheckResult]:

@@ -1,17 +1,17 @@
 """Whether names resolve after a move as they did before: on this computer, and at an app that is a DNS server."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, NamedTuple
 
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps
+from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.findings import accepts, judged, report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model import AppInventory, OpenPort
 from portkey_migrate.core.model.findings import Finding
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS, NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, NestedDetails, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.ports import DnsReply, HomeNetwork
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -32,12 +32,19 @@ _CASE = "test_home_dns.py::test_dns_server_with_a_web_page_is_not_the_first_app_
 _SOURCES = "facts/kubernetes#udp-to-another-cluster"
 
 
-class _Server(NamedTuple):
+@dataclass(frozen=True)
+class _Server:
     """One Service with the port of DNS, as `dns-is-recorded` stores it."""
 
     service: str  # namespace/name
     names: Mapping[str, str]  # each that had an address → its app, or ""
     on_talos: str = ""  # the address at which Talos has forwarded to it
+
+
+@dataclass(frozen=True)
+class _Names(NestedDetails):
+    names: Sequence[str] = ()  # of the app's hosts that had an address on this computer
+    servers: Sequence[_Server] = ()
 
 
 def network_of(context: Context) -> HomeNetwork | None:
@@ -98,9 +105,9 @@ def dns_is_recorded(context: Context) -> CheckResult:
             fix = Fix("let each cluster reach the UDP ports 30000 to 32767 of the other's nodes, then run", "migrate refresh")
             problems.append(report(context, "udp-clients", [port.label], what, fix))
             on_talos = ""
-        servers.append(server._replace(on_talos=on_talos)._asdict())
+        servers.append(replace(server, on_talos=on_talos))
     result = worst_of(problems, ok(f"{count(len(resolved), 'name has', 'names have')} an IP address"))
-    return result.changed(values={**result.values, "names": resolved, "servers": servers, "cluster": "source"})
+    return result.having(details=_Names(resolved, servers), cluster="source")
 
 
 def _names_of_the_home(context: Context) -> dict[str, str]:
@@ -113,14 +120,14 @@ def _names_of_the_home(context: Context) -> dict[str, str]:
     return dict(list(names.items())[:_MOST_NAMES])
 
 
-def _record(context: Context) -> Mapping[str, Any]:
+def _record(context: Context) -> CheckResult:
     result = context.migration.passed_entry_check(context.subject, dns_is_recorded.id) if network_of(context) else None
-    return result.values if result is not None else {}
+    return result or ok()
 
 
 def resolved_before(context: Context) -> Sequence[str]:
     """The host names of the app that had an address on this computer."""
-    return list(_record(context).get("names", ()))
+    return _Names.required(_record(context)).names
 
 
 # ---- after it ----
@@ -129,7 +136,7 @@ def resolved_before(context: Context) -> Sequence[str]:
 def names_without_address(context: Context) -> Iterator[CheckResult]:
     """The refusal for the host names of the app that no longer resolve. It is a known loss, so it also stops a check that only warns."""
     if lost := [name for name in resolved_before(context) if not context.resolve(name)]:
-        refusal = block(f"{listed(lost, _MOST_NAMES)} had an IP address before the move, and has none now", NO_ADDRESS, **{LOSS: "dns-name"})
+        refusal = block(f"{listed(lost, _MOST_NAMES)} had an IP address before the move, and has none now", NO_ADDRESS, loss="dns-name")
         yield judged(context.plan, [Finding(context.subject, "dns-name", name) for name in lost], refusal)
 
 
@@ -146,7 +153,7 @@ def _places(context: Context) -> dict[str, list[str]]:
     """Each address at which the app has to answer now, with the names to ask for. A rollback does not read Talos, which can be off."""
     inventory = inventory_of(context)
     places: dict[str, list[str]] = {}
-    for server in (_Server(**stored) for stored in _record(context).get("servers", ())):
+    for server in _Names.required(_record(context)).servers:
         if (port := dns_ports(inventory).get(server.service)) is None:
             continue
         addresses = [server.on_talos if context.rolling_back else _address(context, port, "target") or server.on_talos]
@@ -165,7 +172,7 @@ def _has_its_routes(context: Context, app: str) -> bool:
 
 def _is_forwarded_by_k3s(context: Context, port: OpenPort) -> bool:
     has_ended = "source" not in context.sides or context.migration.reached(context.subject, "reclaimed")
-    is_given_up = LOSS in _record(context) or accepts(context.plan, Finding(context.subject, "udp-clients", port.label))
+    is_given_up = _record(context).loss or accepts(context.plan, Finding(context.subject, "udp-clients", port.label))
     return port.is_forwarded and not has_ended and not is_given_up
 
 
@@ -182,9 +189,9 @@ def dns_server_answers(context: Context) -> CheckResult:
     if not (what := "; ".join(_problems(context, places, min(max(_SHORTEST_TIMEOUT, waited / 4), _TIMEOUT)))):
         return ok(f"DNS answers as before at {listed(list(places))}")
     if waited > _PATIENCE and context.rolling_back:
-        return warn(what, **{NEEDS_ACTION: f"Warning: {what}. Its clients need another DNS server."})
+        return warn(what, needs_action=f"Warning: {what}. Its clients need another DNS server.")
     fix = "let the app answer all private networks, and let each cluster reach the UDP ports 30000 to 32767 of the other's nodes"
-    return not_yet(what, None, "the DNS server", **{RETRY_AFTER: 0.1}).changed(fix=fix)
+    return not_yet(what, None, "the DNS server", retry_after=0.1).changed(fix=fix)
 
 
 def dns_since_the_move(context: Context) -> CheckResult:
@@ -219,4 +226,4 @@ def ending_name_servers(context: Context) -> Iterator[CheckResult]:
                 yield block(f"this computer uses only the DNS server at {listed(ending)}, which {_ENDS}", fix, cluster="both")
             else:
                 sentence = f"DNS at {listed(ending)} {_ENDS}: your router, the nodes and all other clients have to use {new}"
-                yield ok(sentence, **{FOR_THE_QUESTION: f"{sentence}."})
+                yield ok(sentence, for_the_question=f"{sentence}.")

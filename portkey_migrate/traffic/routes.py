@@ -15,7 +15,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import App, Host, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, unknown, warn
 from portkey_migrate.core.model.tasks import COPY_PLATFORM
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -167,7 +167,7 @@ def routes_are_served(context: Context) -> CheckResult:
     if unread := [kind for kind in kinds if readable(context, "target", kind) is None]:
         return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
     missing = dict([*(problem for host in hosts for problem in _missing(context, host)), *_default_certificate(context, hosts)])
-    values = {"value": len(missing), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(missing), "threshold": 0, "cluster": "target"}
     if missing:
         return block("; ".join(missing), dict.fromkeys(missing.values()), **values)
     return ok("Talos has the controllers and Gateways of the app's routes", **values)

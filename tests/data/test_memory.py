@@ -6,7 +6,6 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.inspection.assignment.assignment import propose
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
@@ -60,7 +59,7 @@ def look(clusters):  # noqa: F811 - a fixture
 @pytest.mark.parametrize("files", [NO_FILES, SNAPSHOT, LOG])
 def test_cache_is_one_decision_that_covers_its_files(look, files):
     result = look("cache", files=files)
-    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("ok", "Lost, because the plan marks it as a cache: 28 keys of speedtest/speedtest.")
+    assert (result.verdict, result.for_the_question) == ("ok", "Lost, because the plan marks it as a cache: 28 keys of speedtest/speedtest.")
 
 
 @pytest.mark.parametrize(
@@ -114,7 +113,7 @@ def test_dragonfly_needs_a_claim_or_the_decision(look, stated, situation, verdic
 
 def test_question_names_memcached_and_needs_no_decision(look):
     result = look(image="memcached:1.6")
-    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("ok", "Memcached starts with an empty cache: speedtest/speedtest.")
+    assert (result.verdict, result.for_the_question) == ("ok", "Memcached starts with an empty cache: speedtest/speedtest.")
 
 
 def test_refusal_of_undecided_keys_prints_the_entry(look):

@@ -7,7 +7,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_QUESTION
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.data.pod_files.check import look_into_pods
 from portkey_migrate.moves.registry import check_by_id
@@ -137,7 +136,7 @@ def test_files_that_a_sidecar_fetches_are_no_data(look):
 def test_plan_leaves_behind_one_folder_of_one_workload(look, entry, verdict):
     result = look(listing(f"file 10 {LATER} /data/ids"), left=[entry])
     assert result.verdict == verdict
-    assert [*result.values.get(ACCEPTED, ())] == (["leave-behind: speedtest/speedtest:/data"] if verdict == "ok" else [])
+    assert [*result.accepted] == (["leave-behind: speedtest/speedtest:/data"] if verdict == "ok" else [])
 
 
 @pytest.mark.parametrize(
@@ -179,7 +178,7 @@ def test_role_without_exec_gets_only_the_remedy_that_lets_the_move_begin(look):
 
 def test_rollback_only_names_what_could_not_be_listed(look):
     result = look(NO_SHELL, NO_SHELL, mount="config:/config", side="target")
-    assert (result.verdict, "its image has no shell" in result.values[FOR_THE_QUESTION]) == ("warn", True)
+    assert (result.verdict, "its image has no shell" in result.for_the_question) == ("warn", True)
 
 
 @pytest.mark.parametrize(("lines", "verdict"), [([], "ok"), ([f"file 10 {LATER} ./app/app.db"], "block")])

@@ -7,7 +7,6 @@ import pytest
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.volsync import CopyBackupRepository
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.data.discovery import _backups
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.copied_claims import change_of, context_of, manifest, storage_class
@@ -54,7 +53,7 @@ def test_backup_of_a_chart_is_refused_and_cannot_be_accepted_if_flux_upgrades_th
     context = context_of([backup({"annotations": {"meta.helm.sh/release-name": "notes"}, "labels": labels}, restic={})])
     result = result_of("backups-can-continue", context)
     assert (result.verdict, "back to the K3s backup repository" in result.message, "outside the release" in result.fix) == ("block", True, True)
-    assert ("accept-losses" in result.fix) == (FOR_THE_QUESTION in result.values) == can_be_accepted
+    assert ("accept-losses" in result.fix) == (bool(result.for_the_question)) == can_be_accepted
 
 
 @pytest.mark.parametrize(("created", "verdict"), [("2026-03-01T12:00:00Z", "ok"), ("2026-02-01T12:00:00Z", "block")])

@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.workloads.scaling import Scale
-from portkey_migrate.core.cluster.context import RETRY_AFTER
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Observation, Ref, Volume
 from portkey_migrate.core.model.results import CheckResult, ok
@@ -132,7 +131,7 @@ def test_move_waits_for_a_silent_node_by_default(clusters: Clusters) -> None:
 def test_silent_node_results_in_a_warning_after_twenty_seconds(blocklisting: Clusters) -> None:
     """The result contains the time of the next check, because no watched object may change."""
     first = _verify_scale_down(blocklisting, 0)
-    assert (first.verdict, first.values[RETRY_AFTER]) == ("not-yet", 20.0)
+    assert (first.verdict, first.retry_after) == ("not-yet", 20.0)
     assert _verify_scale_down(blocklisting, 19).verdict == "not-yet"
     second = _verify_scale_down(blocklisting, 21)
     assert (second.verdict, second.values["silent"]) == ("warn", True)

@@ -47,7 +47,7 @@ def test_running_pods_are_writers_and_ended_ones_are_not(clusters: Clusters, sid
     (clusters.source if side == "source" else clusters.target).put(*objects)
     result = check_by_id("folders-have-no-other-writers").run(clusters.context())
     named = ", ".join(f"{one} on {'K3s' if side == 'source' else 'Talos'}" for one in writers)
-    access = result.message if writers else result.values["access"]
+    access = result.message if writers else result.value
     assert access.startswith(f"{named} can also write to {FOLDER}" if writers else f"only the app writes to {FOLDER}")
 
 
@@ -62,7 +62,7 @@ def test_all_at_once_migration_refuses_other_writers_only_for_a_share_that_it_ex
 def test_backup_of_the_app_is_no_other_writer(clusters: Clusters) -> None:
     clusters.inventory = replace(clusters.inventory, shares=(FOLDER,), backups=("jobs/files",))
     clusters.source.put(writing_pod("volsync-src-files-x", ("Job", "volsync-src-files")))
-    assert check_by_id("folders-have-no-other-writers").run(clusters.context()).values["access"].startswith("only the app writes")
+    assert check_by_id("folders-have-no-other-writers").run(clusters.context()).value.startswith("only the app writes")
 
 
 def test_pods_of_the_app_are_no_other_writers(clusters: Clusters) -> None:

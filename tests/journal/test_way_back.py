@@ -5,7 +5,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from portkey_migrate.core.model.results import VOLUME_MACHINES, ok
+from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.model.shown_details import OldVolumes
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, STOPPED_NODE
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.way_back import K3s, Way, way_back
@@ -18,7 +19,7 @@ def answer(left="", erased="", places=None, *, is_closed=False, **of_app):
     """K3s has the machines a and b, which leave in this order."""
     method = STOPPED_NODE if "strategy" in of_app else "convert"
     nodes = [Subject("node", name, "joined" if name in left else "k3s", 1, method, since=NOW + timedelta(n)) for n, name in enumerate("ab", 1)]
-    records = [] if places is None else [CheckRecord(APP.id, "rollback-is-possible", ok(**{VOLUME_MACHINES: places}), NOW)]
+    records = [] if places is None else [CheckRecord(APP.id, "rollback-is-possible", ok(details=OldVolumes(places)), NOW)]
     found = way_back(replace(APP, **of_app), records, K3s.of(nodes, {f"node/{name}" for name in erased}), is_closed=is_closed)
     return found.way, found.machine and found.machine.name
 

@@ -9,7 +9,6 @@ import yaml
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.commands.session.init import _demands
 from portkey_migrate.core.model import Task
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.core.ports import CommandResult, DnsReply
 from portkey_migrate.inspection.objects.object_rules import cleaned
@@ -179,7 +178,7 @@ def test_download_in_the_downtime_needs_another_name_server(planned, servers, is
     result = names_outlast_k3s(context)
     assert result.verdict == verdict
     assert ("198.51.100.7 files.example" in result.fix) == (verdict == "block")
-    assert "must not forward to resolver" in result.values[FOR_THE_QUESTION]
+    assert "must not forward to resolver" in result.for_the_question
 
 
 def test_ingress_of_cilium_blocks_until_its_values_switch_it_on(planned, tmp_path):

@@ -6,7 +6,6 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.core.model import Cluster, Node, NodeInventory, Task
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic import name_servers
 from tests.support.speedtest import HOST, make_object, node
@@ -79,7 +78,7 @@ def test_host_that_is_an_address_has_no_record_and_is_confirmed(home):
     home.serve({}, {"name": NODE_OF_K3S})
     home.dns |= {HOST: (TALOS,), NODE_OF_K3S: (NODE_OF_K3S,)}
     result = check(home, "no-name-ends-with-k3s")
-    assert (result.verdict, f"addresses: {NODE_OF_K3S}." in result.values[FOR_THE_QUESTION]) == ("ok", True)
+    assert (result.verdict, f"addresses: {NODE_OF_K3S}." in result.for_the_question) == ("ok", True)
     assert "DNS" not in check(home, "names-lead-to-talos").message
 
 
@@ -88,7 +87,7 @@ def test_address_that_has_moved_to_talos_does_not_end(home):
     for cluster, published in ((home.clusters.source, []), (home.clusters.target, [{"ip": K3S}])):
         cluster.objects["Service", "ingress-nginx", "ingress-nginx-controller"]["status"]["loadBalancer"]["ingress"] = published
     result = check(home, "no-name-ends-with-k3s")
-    assert (result.verdict, FOR_THE_QUESTION in result.values) == ("ok", False)
+    assert (result.verdict, bool(result.for_the_question)) == ("ok", False)
 
 
 def test_operator_confirms_each_name_that_leads_to_neither_cluster(home):
@@ -96,7 +95,7 @@ def test_operator_confirms_each_name_that_leads_to_neither_cluster(home):
     home.dns |= {HOST: (TUNNEL,), "portkey-migrate.apps.example.org": (TALOS,)}
     result = check(home, "no-name-ends-with-k3s")
     assert result.verdict == "ok"
-    assert result.values[FOR_THE_QUESTION] == (
+    assert result.for_the_question == (
         f"These names point to neither cluster: {HOST} ({TUNNEL}), lan.example.org (no IP address). "
         "Their tunnel or proxy has to send users to Talos. "
         "These routes have no host name: speedtest/speedtest. Their clients have to use a Talos IP address."
@@ -120,11 +119,11 @@ def test_machine_is_not_converted_while_a_name_leads_to_it(home, address, verdic
 def test_question_names_the_ports_that_end_with_the_machine(home, others, address, instead, is_load_balancer):
     home.dns[HOST] = (address,)
     machine = NodeInventory("attic", NODE_OF_K3S, server=True, other_servers=others)
-    assert "ports" not in check(home, "no-name-ends-with-k3s", machine=machine).values.get(FOR_THE_QUESTION, "")
+    assert "ports" not in check(home, "no-name-ends-with-k3s", machine=machine).for_the_question
     spec = {"ports": [{"port": 443}, {"port": 51820, "protocol": "UDP"}], "externalIPs": [] if is_load_balancer else [NODE_OF_K3S]}
     status = {"loadBalancer": {"ingress": [{"ip": NODE_OF_K3S}] if is_load_balancer else []}}
     home.clusters.source.put(make_object("Service", "gate", "vpn", spec=spec, status=status))
-    statement = check(home, "no-name-ends-with-k3s", machine=machine).values[FOR_THE_QUESTION]
+    statement = check(home, "no-name-ends-with-k3s", machine=machine).for_the_question
     assert f"these ports at {NODE_OF_K3S}: 443/TCP, 51820/UDP of vpn/gate. If your router" in statement
     assert statement.endswith(f"point it to {instead} first.")
 

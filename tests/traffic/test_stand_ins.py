@@ -393,7 +393,7 @@ def test_callers_that_settings_name_are_listed(home):
     caller = home.source.objects["Deployment", "speedtest", "speedtest"]
     caller["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "SHOP", "value": "http://shop.shop.svc"}]
     home.inventory = read_inventory(SHOP, context_of(home, "shop"), "none")
-    assert check_by_id("callers-still-reach-the-app").run(context_of(home, "shop")).values["callers"] == ["Deployment speedtest/speedtest"]
+    assert [*context_of(home, "shop").inventory.network_needs.callers] == ["Deployment speedtest/speedtest"]
 
 
 @pytest.mark.parametrize(("selector", "is_refused"), [({"app": "shop"}, True), ({"app": "shop", "tier": "web"}, False)])

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any
 
 from portkey_migrate.apps.after_start.vault import SHAMIR, SealedServer, is_server, sealed_servers
 from portkey_migrate.apps.after_start.workloads import Pod, attended_of, attended_on_node
@@ -13,7 +12,7 @@ from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.hints import FileEdit, arguments, file_lines
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.plan import AfterStart
-from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_EVENING, FOR_THE_QUESTION, CheckResult, block, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.core.yaml_writer import entry
@@ -83,7 +82,7 @@ def _of_drain(context: Context, node: str) -> list[CheckResult]:
 
 def _announcement(context: Context, what: str) -> CheckResult:
     """It is a warning, because `-y` shows no question."""
-    values: dict[str, Any] = {FOR_THE_QUESTION: f"{what}.", FOR_THE_EVENING if context.node is None else ABOUT_THE_DRAIN: True}
+    values: Marks = {"for_the_question": f"{what}.", "for_the_evening": context.node is None, "about_the_drain": context.node is not None}
     return warn(what, "have what it needs at hand, such as its keys, and a second terminal", cluster="source", **values)
 
 

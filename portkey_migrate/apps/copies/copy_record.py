@@ -15,8 +15,6 @@ from portkey_migrate.systems.kube import kube_of
 
 #: The kind of the step that copies an object of the platform.
 COPY_STEP = "platform-object"
-#: A value of the result of a step: the conditions of a `Record`.
-HEALTHY = "healthy"
 
 
 @dataclass(frozen=True)

@@ -30,7 +30,7 @@ from portkey_migrate.core.model import (
 )
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.nodes.machine_data import folders_left_behind
@@ -214,7 +214,7 @@ def kinds_are_served(context: Context) -> CheckResult:
     problems = {kind: problem for kind, problem in missing.items() if not task_for_kind(context.tasks_ahead, kind)}
     if missing and not problems:
         return pending(task_for_kind(context.tasks_ahead, min(missing)), missing[min(missing)])
-    values = {"value": len(problems), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(problems), "threshold": 0, "cluster": "target"}
     if problems:
         names = ", ".join(examples[kind] for kind in problems)
         return block("; ".join(problems.values()), Fix("install the CRD on Talos, or add to the app's `leave-behind`", names), **values)

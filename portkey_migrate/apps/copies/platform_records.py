@@ -1,25 +1,24 @@
 """Which cluster has changed an object since a task has copied it. The journal has an HMAC of what its owner has declared on each."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 from enum import Enum, auto
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.copies.copy_record import COPY_STEP, HEALTHY, Record, declared, digest_of_declared
+from portkey_migrate.apps.copies.copy_record import COPY_STEP, Record, declared, digest_of_declared
 from portkey_migrate.apps.earlier_releases import copy_records
 from portkey_migrate.core.cluster.conditions import healthy_conditions
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.model.results import CheckResult, Details
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import object_if_served
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.systems.kube import ownership
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 
-#: A value of the result of a step: the first three fields of a `Record`.
-_DECLARED = "declared"
 #: The API server refuses to change what these declare.
 _FIXED = ("StorageClass", "PriorityClass", "CSIDriver", "IngressClass", CLAIM, "PersistentVolume")
 
@@ -28,6 +27,12 @@ class Drift(Enum):
     NONE = auto()  # also if only Talos has changed it, or if it is no copy
     OUTDATED = auto()  # only K3s has changed it, and the copy can be replaced
     CONFLICT = auto()  # they differ, and only the operator can decide
+
+
+@dataclass(frozen=True)
+class _Written(Details):
+    declared: tuple[str, str, str]  # the first three fields of a `Record`
+    healthy: Sequence[str] = ()
 
 
 class Records(NamedTuple):
@@ -48,12 +53,10 @@ def read_records(context: Context) -> Records:
         ref = ownership.object_of(row.change.ref) if row.change.ref.kind == ownership.KIND else row.change.ref
         key = ObjectKey(ref.kind, ref.namespace, ref.name)
         step = row.item["step"]["kind"]
-        values = row.result.values if row.result is not None else {}
         if ref.system == "source":
             changed.add(key)
-        elif _DECLARED in values:
-            source, target, version = values[_DECLARED]
-            copies[key] = Record(source, target, version, values.get(HEALTHY, ()), step)
+        elif written := _Written.of(row.result):
+            copies[key] = Record(*written.declared, written.healthy, step)
             unreturned.update([key] if step == COPY_STEP else [])
         elif (record := copy_records.record_in(row)) is not None:
             copies[key] = record
@@ -73,7 +76,7 @@ def record_of(key: ObjectKey, original: Object, copy: Object, context: Context) 
 def with_record(result: CheckResult, key: ObjectKey, original: Object, copy: Object, context: Context) -> CheckResult:
     """The result of a step that has just written a copy."""
     record = record_of(key, original, copy, context)
-    return result.changed(values={_DECLARED: [record.source, record.target, record.version], HEALTHY: healthy_conditions(original)})
+    return result.having(details=_Written((record.source, record.target, record.version), healthy_conditions(original)))
 
 
 def drift_of_copy(key: ObjectKey, records: Records, context: Context, *, with_renewals: bool = False) -> Drift:

@@ -1,15 +1,17 @@
 """What releases up to 0.5.0 have recorded of an object that a task has copied."""
 
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import override
 
-from portkey_migrate.apps.copies.copy_record import HEALTHY, Record
+from portkey_migrate.apps.copies.copy_record import Record
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import Details
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.systems.kube import kube_of
 
-_CONTENT = "content"
 #: The kinds of the steps that have recorded nothing in the first releases.
 _SEEDING_STEPS = ("seed-secret", "seed-object", "seed-config-map")
 
@@ -24,13 +26,19 @@ class _RecordOfAllFields(Record):
         return kube_of(context, side).digest(*key, ()) == self.digest_on(side)
 
 
+@dataclass(frozen=True)
+class _Written(Details):
+    content: Mapping[str, str] | None = None  # by side, the HMAC
+    healthy: Sequence[str] = ()
+
+
 def record_in(row: Row) -> Record | None:
     """A CRD without HMACs gets no record, because it would differ by the defaults of Talos."""
     step = row.item["step"]["kind"]
-    values = row.result.values if row.result is not None else {}
-    if _CONTENT in values:
-        return _RecordOfAllFields(values[_CONTENT]["source"], values[_CONTENT]["target"], "", values.get(HEALTHY, ()), step)
+    written = _Written.of(row.result) or _Written()
+    if written.content is not None:
+        return _RecordOfAllFields(written.content["source"], written.content["target"], "", written.healthy, step)
     is_definition = row.change is not None and row.change.ref.kind == "CustomResourceDefinition"
     if row.done_at is not None and step in _SEEDING_STEPS and not is_definition:
-        return _RecordOfAllFields("", "", "", values.get(HEALTHY, ()), step)
+        return _RecordOfAllFields("", "", "", written.healthy, step)
     return None

@@ -11,19 +11,19 @@ from portkey_migrate.apps.gitops.folder import ROOT, TalosFolder
 from portkey_migrate.apps.gitops.platforms import clusters_of
 from portkey_migrate.apps.platform.temporary_values import releases_with_zero_replicas
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Unreachable
 from portkey_migrate.core.hints import CommitOfTalosFolder
 from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Ref, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok, skip
+from portkey_migrate.core.model.results import CheckResult, Marks, not_yet, ok, skip
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER, CopiedObjects
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 
 _REAL_CASE = "test_git.py::test_one_kustomization_for_the_whole_repository"
-_LOOK_AGAIN = {RETRY_AFTER: 2.0}
+_LOOK_AGAIN: Marks = {"retry_after": 2.0}
 
 
 def engine_of(context: Context) -> GitOps:
@@ -81,7 +81,7 @@ def git_has_the_folder(context: Context) -> CheckResult:
     folder = context.once(_live_folder)  # it is made from all objects of K3s, which are not read again while the check waits
     marker = ObjectKey.of(folder.marker).ref("target")
     live, root = value_at(context.get(marker).object, "data.digest"), context.get(ObjectKey.of(folder.root).ref("target")).object
-    values = {"value": live, "threshold": folder.digest, "cluster": "target"}
+    values: Marks = {"value": live, "threshold": folder.digest, "cluster": "target"}
     if live == folder.digest:
         return ok(f"Git has the current files in {folder.location.top}", **values)
     what = f"commit what `migrate git` writes: {'Git has other files in' if live else 'Talos has not read'} {folder.location.top}"

@@ -51,7 +51,7 @@ def local_time_is_kept(context: Context) -> CheckResult:
     if not result.passes:  # one commit can then have all lines
         for warning in (found for found in results if found.verdict == "warn"):
             result = result.changed(fix=[*warning.fixes, *result.fixes])
-    return result.changed(values={**result.values, "cluster": "source"})
+    return result.having(cluster="source")
 
 
 def _of_installed_app(context: Context) -> Iterator[CheckResult]:

@@ -3,12 +3,12 @@
 from typing import ClassVar
 
 from portkey_migrate.apps.copies.copying import copy_of, replacing
-from portkey_migrate.apps.objects.state import STATES, digest_of_values
+from portkey_migrate.apps.objects.state import RecordedStates, digest_of_values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, MARK_FIELD
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 
 
@@ -48,7 +48,7 @@ class KeepSetting(_OfSetting):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         result, kept = super().verify(change, context), change.ref.name
-        return ok(f"K3s keeps the earlier values of {self.key} in {kept}", **{LEFTOVER: kept}) if result.passes else result
+        return ok(f"K3s keeps the earlier values of {self.key} in {kept}", leftover=kept) if result.passes else result
 
 
 class CarrySetting(_OfSetting):
@@ -68,4 +68,4 @@ class CarrySetting(_OfSetting):
     def verify(self, change: Change, context: Context) -> CheckResult:
         """Later changes are compared with these values."""
         states = dict.fromkeys(CLUSTERS, {str(self.key): digest_of_values(context.get(change.ref).object)})  # noqa: RUF024 (never changed)
-        return super().verify(change, context).changed(values={STATES: states})
+        return super().verify(change, context).having(details=RecordedStates(states))

@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, container
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
@@ -120,7 +120,7 @@ def objects_are_as_prepared(context: Context) -> CheckResult:
     if not inventory.versions:
         return skip("the app is installed separately on Talos" if inventory.installed else "the preparation has not recorded the object versions")
     changes = changes_since_prepared(context)
-    values = {"value": len(changes), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(changes), "threshold": 0, "cluster": "both"}
     if changes:
         again = Fix("change it back, or prepare it again", back_to_planned(context.subject))
         return block(f"on K3s, since the app was prepared: {listed(changes)}", again, **values)

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import datetime
 from typing import NamedTuple
 
@@ -10,7 +11,7 @@ from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.secrets.sealing_keys import restart_commands
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_of, healthy_conditions
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import accepts, report
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix
@@ -18,7 +19,7 @@ from portkey_migrate.core.model import AppInventory, Plan, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok, worst_of
+from portkey_migrate.core.model.results import CheckResult, Details, not_yet, ok, worst_of
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed, visible
 from portkey_migrate.inspection.assignment.assignment import AssignedApp
@@ -28,8 +29,6 @@ from portkey_migrate.inspection.objects.object_rules import rule_of
 from portkey_migrate.inspection.objects.writers import MANAGED, SEALED_SECRET, SEALED_SECRETS, writer_of
 from portkey_migrate.inspection.platform.planned_copy import with_copies
 
-#: A value of the result: a sentence about each object that the plan does not accept.
-UNHEALTHY = "unhealthy"
 #: Their conditions do not depend on a running app, so they are compared before its downtime.
 _OF_SECRETS = ("cert-manager.io", "external-secrets.io", "bitnami.com", "secrets.hashicorp.com", "onepassword.com")
 #: Seconds for which a controller may still be at work: after a change of a condition, and since the first look.
@@ -103,6 +102,11 @@ def _read(kinds: Iterable[str], side: str, context: Context) -> tuple[dict[Objec
     return found, [kind for kind, manifests in lists.items() if manifests is None]
 
 
+@dataclass(frozen=True)
+class Unhealthy(Details):
+    unhealthy: Sequence[str]  # a sentence about each object that the plan does not accept
+
+
 def _compare(expected: Mapping[ObjectKey, Sequence[str]], subject: str, context: Context, *, must_exist: bool) -> CheckResult:
     """`must_exist`: otherwise the owner may have removed the object on Talos."""
     found, unread = _read({key.kind for key in expected}, "target", context)
@@ -112,7 +116,7 @@ def _compare(expected: Mapping[ObjectKey, Sequence[str]], subject: str, context:
     unsettled = next((problem for problem in open_ if not problem.is_settled), None)
     if unsettled is not None and context.seconds_since(f"conditions of {subject}") < _SETTLING:
         watch = Ref("target", unsettled.key.kind, "", "") if unsettled.key in found else None
-        return not_yet(unsettled.text, watch, "its controller", cluster="target", **{RETRY_AFTER: 1.0})
+        return not_yet(unsettled.text, watch, "its controller", cluster="target", retry_after=1.0)
     results = []
     if unread:
         what = f"`migrate` may not list {listed(unread)} on Talos, so their health is unknown"
@@ -121,7 +125,7 @@ def _compare(expected: Mapping[ObjectKey, Sequence[str]], subject: str, context:
         fix = [*_remedy(problem.key, context)] if problem.key in found else f"install whatever creates this {short_kind(problem.key)} on Talos"
         results.append(report(context, "unhealthy", [problem.name], problem.text, fix, subject=subject))
     result = worst_of(results, ok(f"{len(expected)} objects with conditions are as healthy as on K3s"))
-    return result.changed(values={**result.values, UNHEALTHY: [problem.text for problem in open_], "cluster": "target"})
+    return result.having(details=Unhealthy([problem.text for problem in open_]), cluster="target")
 
 
 def problem_of(key: ObjectKey, types: Sequence[str], copy: Object | None, now: datetime) -> Problem | None:

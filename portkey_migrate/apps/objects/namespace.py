@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.pods.helper_pods import with_claims
 from portkey_migrate.apps.secrets.helm_revisions import other_revisions_on_talos
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
 from portkey_migrate.core.cluster.selectors import selector_keys
 from portkey_migrate.core.cluster.workloads import pod_spec
@@ -17,7 +17,7 @@ from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Item, Undo
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, split_path, value_at
 from portkey_migrate.core.model.changes import annotation_path
-from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
+from portkey_migrate.core.model.results import CheckResult, Marks, block, first_problem, not_yet, ok, skip, unknown
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.inspection.assignment.api_calls import WEBHOOK_CONFIGURATIONS
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
@@ -206,7 +206,7 @@ def _has_room(context: Context, namespace: str) -> CheckResult:
     refs += [host.ref("target") for host in inventory.hosts if host.kind == "Ingress"]
     taken = [ref for ref in refs if ref.namespace == namespace and _is_taken(context, ref)]
     existing = sorted({f"{ref.kind} {ref.name}" for ref in taken})
-    values = {"value": len(existing), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(existing), "threshold": 0, "cluster": "target"}
     if existing and any(context.pods(member.ref("target")) for member in inventory.members if member.namespace == namespace):
         adopt = Fix("if you have moved it by hand, stop it on K3s, and then", f"migrate adopt {arguments(context.subject)}")
         return block(f"it runs on Talos already, and also on K3s: {', '.join(existing[:5])}", [adopt, "if that is another app, rename it"], **values)
@@ -240,7 +240,7 @@ def _is_empty(context: Context, namespace: str) -> CheckResult:
     try:
         contents = kube_of(context, "target").contents(namespace)
     except Unreachable as error:
-        return not_yet(error.what, watch, "its API to answer", cluster="target", **{RETRY_AFTER: _REPEAT_AFTER}).changed(fix=delete)
+        return not_yet(error.what, watch, "its API to answer", cluster="target", retry_after=_REPEAT_AFTER).changed(fix=delete)
     quota = context.get(Ref("target", "ResourceQuota", namespace, FENCE)).object
     limits, used = value_at(quota, "status.hard") or {}, value_at(quota, "status.used") or {}
     objects = [item for item in contents["objects"] if (item["resource"], item["metadata"]["name"]) not in _ALWAYS_THERE]
@@ -251,12 +251,12 @@ def _is_empty(context: Context, namespace: str) -> CheckResult:
     usual = {kind: "1" for kind, _ in _ALWAYS_THERE}
     counted = [f"{used[quota_key(kind)]} {kind}" for kind in contents["forbidden"] if used.get(quota_key(kind), "0") not in ("0", usual.get(kind))]
     unseen = [kind for kind in contents["forbidden"] if quota_key(kind) not in used]
-    values = {"value": len(objects) + len(counted), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(objects) + len(counted), "threshold": 0, "cluster": "target"}
     if foreign:
         return block(f"the namespace contains {', '.join(sorted(foreign)[:5])}, which `migrate` did not create", delete, **values)
     if being_deleted or counted:
         what = ", ".join([*map(_named, being_deleted), *counted][:5])
-        return not_yet(f"the namespace still contains {what}", watch, "Kubernetes to clean up", **values, **{RETRY_AFTER: _REPEAT_AFTER}).changed(
+        return not_yet(f"the namespace still contains {what}", watch, "Kubernetes to clean up", **values, retry_after=_REPEAT_AFTER).changed(
             fix=delete
         )
     if unseen:

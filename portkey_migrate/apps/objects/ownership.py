@@ -4,7 +4,7 @@ A deployer removes a field only if it has managed it alone, and most refuse to c
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.managed_fields import MANAGERS, Entry, entries_of_others, has_fields_to_return, returned_managers
@@ -13,7 +13,7 @@ from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, split_path, value_at
 from portkey_migrate.core.model.changes import annotation_path
-from portkey_migrate.core.model.results import CheckResult, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Details, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
 from portkey_migrate.inspection.assignment.deployers import deployer_of
 from portkey_migrate.inspection.assignment.objects import Object
@@ -30,7 +30,6 @@ _RETURNED = "deployer"
 #: The observation of an object that needs no patch.
 RETURNED = Observation({_STATE: _RETURNED})
 _OBSTACLE = "obstacle"
-_RECORD = "managers"
 _RECONCILE = annotation_path("kustomize.toolkit.fluxcd.io/reconcile")
 #: The copy that an earlier release has made lacks these. Its password would be generated again when its manifest is applied.
 _OF_THE_GENERATOR = annotation_path("secret-generator.v1.mittwald.de/")
@@ -61,8 +60,13 @@ class _OfOwnership(Step):
             return Observation(None)
 
     def _recorded(self, side: str, context: Context) -> Sequence[Entry] | None:
-        result = context.results.get(f"{RecordManagers.kind}:{side}/{self.object_kind}/{self.namespace}/{self.object}")
-        return None if result is None else result.values.get(_RECORD)
+        recorded = _Managers.of(context.results.get(f"{RecordManagers.kind}:{side}/{self.object_kind}/{self.namespace}/{self.object}"))
+        return recorded.managers if recorded else None
+
+
+@dataclass(frozen=True)
+class _Managers(Details):
+    managers: Sequence[Entry]
 
 
 class RecordManagers(_OfOwnership):
@@ -80,7 +84,7 @@ class RecordManagers(_OfOwnership):
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A repeated transition keeps the first record."""
         entries = self._recorded(self.side, context) or entries_of_others(self._read(self.side, context).object)
-        return ok("its field managers are recorded", **{_RECORD: entries})
+        return ok("its field managers are recorded", details=_Managers(entries))
 
 
 class ReturnFields(_OfOwnership):

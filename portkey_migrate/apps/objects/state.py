@@ -1,6 +1,6 @@
 """Reads what an app consists of on one cluster, in a form that the journal may store. `moves/comparison.py` compares two such states."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from itertools import product
@@ -24,7 +24,7 @@ from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok
+from portkey_migrate.core.model.results import CheckResult, Details, block, ok
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.deployers import INSTANCE
@@ -39,8 +39,13 @@ SETTINGS, VALUES = ("Secret", "ConfigMap"), ("data", "binaryData")
 #: The kinds, without their group, with which an ingress controller decides whom it admits.
 OF_ROUTES = ("Middleware", "MiddlewareTCP", "TLSOption")
 IMAGE = "image"  # in place of a kind: `image/NAMESPACE/MEMBER/CONTAINER`
-STATES = "states"  # a value of a result: by side, what `AppOnCluster.state` has returned
-NEEDS_NO_START = "needs_no_start"  # beside it: the app has no workload, so Talos serves it already
+
+
+@dataclass(frozen=True)
+class RecordedStates(Details):
+    states: Mapping[str, Mapping[str, str]]  # by side, what `AppOnCluster.state` has returned
+    unread: Sequence[str] = ()
+    needs_no_start: bool = False  # the app has no workload, so Talos serves it already
 
 
 def digest_of_values(setting: Object | None) -> str:
@@ -181,8 +186,8 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     named += [ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes]
     named += [key for key, service in source.objects("Service").items() if key in keys and not value_at(service, "spec.selector")]
     states = {app.side: app.state(named) for app in (source, target)}
-    values = {STATES: states} if inventory.members else {STATES: states, NEEDS_NO_START: True}
-    return ok("the app's objects are recorded for a rollback", cluster="both", unread=sorted(source.unread | target.unread), **values)
+    details = RecordedStates(states, sorted(source.unread | target.unread), needs_no_start=not inventory.members)
+    return ok("the app's objects are recorded for a rollback", cluster="both", details=details)
 
 
 def _fields_of_container(container: Object) -> dict[str, object]:

@@ -12,7 +12,7 @@ from typing import ClassVar
 from portkey_migrate.apps.copies.copying import CopyObject, StepOnTalos, replacing
 from portkey_migrate.apps.operators.discovery import is_named_by
 from portkey_migrate.apps.operators.status import carried_status
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -150,7 +150,7 @@ class AwaitOperators(Step):
     def verify(self, change: Change, context: Context) -> CheckResult:
         has_news = self.turn == FIRST or any(name.endswith(f"@{self.turn}") and not sent.is_noop for name, sent in context.changes.items())
         if has_news and context.seconds_since(f"{self.name} of {context.key}") < _REACTION:
-            return not_yet("an operator may still change its objects", None, "the operators", **{RETRY_AFTER: 1.0})
+            return not_yet("an operator may still change its objects", None, "the operators", retry_after=1.0)
         return ok()
 
 

@@ -10,7 +10,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, warn
+from portkey_migrate.core.model.results import CheckResult, block, warn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
@@ -131,7 +131,7 @@ class RestartCoreDns(Restart):
         state = "The new Corefile stays, so only the old CoreDNS Pods answer until you correct it."
         if context.task is not None and not context.task.copies:
             on_k3s = Fix("make the same correction on K3s, and run the task again")
-            return block(f"CoreDNS does not start with its new Corefile: {why}", [edit, on_k3s], **{NEEDS_ACTION: state})
+            return block(f"CoreDNS does not start with its new Corefile: {why}", [edit, on_k3s], needs_action=state)
         keep = FileEdit(f"then take {CUSTOM_DNS} out of `copies`, so that your correction stays")
         only_entry = FileEdit("if it is the only entry, write", "copies: []")
-        return block(f"CoreDNS does not start with its new Corefile: {why}", [edit, keep, only_entry], **{NEEDS_ACTION: state})
+        return block(f"CoreDNS does not start with its new Corefile: {why}", [edit, keep, only_entry], needs_action=state)

@@ -9,7 +9,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, Details, Marks, block, ok, skip, unknown, warn
 from portkey_migrate.systems.kube import kube_of
 
 _K3S = "+k3s"
@@ -74,16 +74,19 @@ def clusters_are_different(context: Context) -> CheckResult:
     return _compare(context) if context.has_target else _is_k3s(context)
 
 
+@dataclass(frozen=True)
+class Versions(Details):
+    source_version: str
+    target_version: str | None = None
+
+
 def _compare(context: Context) -> CheckResult:
     (source, source_ca), (target, target_ca) = context.identity["source"], context.identity["target"]
     runs = {side: detect_distribution(context, side) for side in _WANTED}
-    values = {
+    values: Marks = {
         "value": f"{source} and {target}",
         "threshold": "two uids, two CAs",
-        "source": source,
-        "target": target,
-        "source-version": runs["source"].version,
-        "target-version": runs["target"].version,
+        "details": Versions(runs["source"].version, runs["target"].version),
         "cluster": "both",
     }
     if source == target:
@@ -105,7 +108,7 @@ def _compare(context: Context) -> CheckResult:
 def _is_k3s(context: Context) -> CheckResult:
     """The result while the target does not exist yet."""
     runs = detect_distribution(context, "source")
-    values = {"value": context.identity["source"][0], "threshold": "K3s", "source-version": runs.version, "cluster": "source"}
+    values: Marks = {"value": context.identity["source"][0], "threshold": "K3s", "details": Versions(runs.version), "cluster": "source"}
     if runs.kind not in ("", "k3s"):
         return block(f"the source runs {runs.version}, not K3s", Fix("use another context", "migrate preflight --source-context NAME"), **values)
     if runs.problem:

@@ -6,7 +6,7 @@ Each chart is downloaded and rendered while K3s still runs: a repository that is
 from collections.abc import Sequence
 from typing import ClassVar, Protocol, TypedDict, cast
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, NotServed, OutcomeUnknown, Unreachable
 from portkey_migrate.core.items import Check, Item, Recipe
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
@@ -83,9 +83,9 @@ class RunCommands(Step):
         answer = self._evaluate(context) if ref.kind == UNDO else self._evaluate_with_releases(context, attempted=attempted)
         if attempted and not answer.passes:
             self._refuse_unknown_outcome(ref, answer, context)
-        if answer.values.get("exit") in _NOT_STARTED:
+        if answer.reason == "not-started":
             raise Blocked(answer.message, why="the command in `done` cannot be started")
-        if answer.values.get("unreadable"):
+        if answer.reason == "unreadable":
             raise Blocked(answer.message, why="it is unknown whether the release is installed. Use Helm 3 or 4", hint="migrate doctor")
         return Observation({"undone": not answer.passes} if ref.kind == UNDO else {"done": answer.passes})
 
@@ -126,7 +126,7 @@ class RunCommands(Step):
         if answer.passes:
             return ok("was already done, nothing was run" if change.is_noop else answer.message)
         why = f"the commands have ended, but the task is not done yet: {answer.message}"
-        return not_yet(why, None, "the commands to take effect", **{RETRY_AFTER: _PAUSE}).normal_for(30)
+        return not_yet(why, None, "the commands to take effect", retry_after=_PAUSE).normal_for(30)
 
     def _filled_in(self, words: Words, context: Context) -> Words:
         """A command with the placeholders replaced that only this step knows."""
@@ -145,7 +145,7 @@ class RunCommands(Step):
             if found["status"]:
                 return not_yet(f"its Helm release is {found['status']}")
             if not found["code"]:
-                return unknown(f"the output of `helm history` has no status: {found['last_line'] or 'it is empty'}", unreadable=True)
+                return unknown(f"the output of `helm history` has no status: {found['last_line'] or 'it is empty'}", reason="unreadable")
             return _unsuccessful(command, found)
         return answer
 
@@ -165,7 +165,9 @@ class RunCommands(Step):
 def _unsuccessful(command: Words, ended: Outcome) -> CheckResult:
     code = ended["code"]
     message = f"{shell_line(command[:1])}: {ended['last_line'] or f'exit status {code}'}"
-    return unknown(message, exit=code) if code in (*_NOT_STARTED, TIMED_OUT) or code < 0 else not_yet(message, exit=code)
+    if code in _NOT_STARTED:
+        return unknown(message, reason="not-started")
+    return unknown(message) if code == TIMED_OUT or code < 0 else not_yet(message)
 
 
 class SnapshotFiles(RunCommands):

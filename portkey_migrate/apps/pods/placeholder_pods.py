@@ -18,13 +18,12 @@ from portkey_migrate.core.model import Fields, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.inspection.nodes.placement import requests_of
+from portkey_migrate.inspection.workloads.images import KnownImages
 
 Spec = Mapping[str, Any]
 
 #: No image has this program, so a container fails after the kubelet has done all else.
 COMMAND = ["/pull_only"]
-#: A value of a result: by workload, the nodes that have its images.
-NODES_WITH_IMAGES = "nodes_with_images"
 #: By side, the check that has seen which nodes have the images.
 RECORDED_BY = {"source": "starts-need-no-registry", "target": "target-can-run-the-pods"}
 _SHARE = "pm-share-"
@@ -58,8 +57,8 @@ def name_of(kind: str, name: str, replica: int) -> str:
 
 def nodes_with_images(results: Mapping[str, CheckResult], side: str, workload: ObjectKey) -> list[str]:
     """The nodes on which the placeholders of a workload were on Talos, or its Pods on K3s."""
-    result = results.get(RECORDED_BY[side])
-    return list(result.values.get(NODES_WITH_IMAGES, {}).get(str(workload), ())) if result is not None else []
+    known = KnownImages.of(results.get(RECORDED_BY[side])) or KnownImages()
+    return list(known.nodes_with_images.get(str(workload), ()))
 
 
 def placeholder_spec(spec: Spec, claims: Iterable[str], own_labels: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:

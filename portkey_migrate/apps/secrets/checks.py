@@ -12,7 +12,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip, worst_of
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import visible
@@ -36,7 +36,7 @@ def secret_generator_is_quiet(context: Context) -> CheckResult:
         for job in context.list(side, "Job")
         if job["metadata"]["name"].startswith(context.names("source").secret_generators) and value_at(job, "status.active")
     ]
-    values = {"value": len(active), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(active), "threshold": 0, "cluster": "both"}
     if active:
         return block(
             f"the secret generator is running: {', '.join(active)}",
@@ -63,7 +63,7 @@ def tls_secret_is_there(context: Context) -> CheckResult:
         keys = sorted((secret or {}).get("data", {}))
         if secret is None or not {"tls.crt", "tls.key"} <= set(keys):
             what = "does not exist" if secret is None else f"has only the keys {', '.join(keys)}" if keys else "has no keys"
-            values = {"value": ", ".join(keys), "threshold": "tls.crt, tls.key", "cluster": "source"}
+            values: Marks = {"value": ", ".join(keys), "threshold": "tls.crt, tls.key", "cluster": "source"}
             return block(f"Secret {name} {what}", Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "certificate")), **values)
     has = "has" if len(names) == 1 else "each have"
     return ok(f"Secret {', '.join(names)} {has} certificate and key", value="tls.crt, tls.key", threshold="tls.crt, tls.key", cluster="source")
@@ -74,7 +74,7 @@ def secrets_are_there(context: Context) -> CheckResult:
     """Every Secret that the members use exists on K3s."""
     inventory = inventory_of(context)
     missing = [name for name in inventory.secrets if not context.exists(Ref("source", "Secret", *name.split("/")))]
-    values = {"value": len(inventory.secrets) - len(missing), "threshold": len(inventory.secrets), "cluster": "source"}
+    values: Marks = {"value": len(inventory.secrets) - len(missing), "threshold": len(inventory.secrets), "cluster": "source"}
     if missing:
         return block(f"missing on K3s: {', '.join(missing)}", [_way_to_get(context, name) for name in missing], **values)
     return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)
@@ -114,7 +114,7 @@ def secrets_are_equal(context: Context) -> CheckResult:
         if counts:
             different.append(f"{name}: {', '.join(keys)}")
             fixes += make_equal(original, copy, context)
-    values = {"value": len(different), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(different), "threshold": 0, "cluster": "both"}
     if different:
         results.append(block(f"different values on Talos: {'; '.join(different)}", fixes, **values))
     return worst_of(results, ok("no Secret has different values on Talos that the app could depend on (compared by HMAC)", **values))

@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.workloads import BUILT_IN, STOPPED_LABEL, cont
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, value_at
-from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.inspection.assignment.pods import apps_of_pod
@@ -42,7 +42,7 @@ def node_selectors_match(context: Context) -> CheckResult:
     """The node selector and the required node affinity of each workload match a Talos node."""
     results = [result for member in starting_members(inventory_of(context)) if (result := _lack_of_a_node(context, member))]
     worst = worst_of(results, ok("no workload asks for a node that Talos lacks"))
-    return worst.changed(values={**worst.values, "value": len(results), "threshold": 0, "cluster": "target"})
+    return worst.having(value=len(results), threshold=0, cluster="target")
 
 
 def _lack_of_a_node(context: Context, member: Member) -> CheckResult | None:
@@ -196,7 +196,7 @@ def target_nodes_are_ready(context: Context) -> CheckResult:
     nodes = context.list("target", "Node")
     down = sorted(node["metadata"]["name"] for node in nodes if not is_node_ready(node))
     schedulable = [node for node in nodes if is_node_ready(node) and not node["spec"].get("unschedulable")]
-    values = {"value": len(nodes) - len(down), "threshold": len(nodes), "cluster": "target"}
+    values: Marks = {"value": len(nodes) - len(down), "threshold": len(nodes), "cluster": "target"}
     if down:
         return block(f"not Ready: {', '.join(down)}", Fix(to_copy=KUBECTL.line(context, "target", "", "describe", f"node/{down[0]}")), **values)
     if not schedulable:

@@ -9,7 +9,7 @@ from portkey_migrate.core.cluster.workloads import is_selected, pod_template_lab
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.api_calls import CONVERTER, MUTATING, WEBHOOK_CONFIGURATIONS, is_for_new_pods
@@ -41,7 +41,7 @@ def api_server_works_without_the_app(context: Context) -> CheckResult:
     ]
     webhooks = [(name, webhook) for name, webhook in served if webhook.get("failurePolicy") != "Ignore"]
     apis = [api["metadata"]["name"] for api in _list(context, "APIService") if _is_served_by_the_app(context, value_at(api, "spec.service"))]
-    values = {"value": len(served) + len(apis), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(served) + len(apis), "threshold": 0, "cluster": "source"}
     if for_all_pods := [name for name, webhook in webhooks if _judges_every_pod(webhook)]:
         what = f"without the app, K3s would refuse every Pod, including those of a rollback: webhook {listed(for_all_pods)}"
         return block(what, _AS_COMPONENT, **values)
@@ -54,7 +54,7 @@ def api_server_works_without_the_app(context: Context) -> CheckResult:
         what = f"without the app, K3s cannot answer for APIService {listed(apis)}, and cannot finish the deletion of a namespace"
         results.append(report(context, _LOSS, apis, what, _USERS_FIRST).until("time"))
     worst = worst_of(results, ok("no webhook or API of the app was found that K3s needs"))
-    return worst.changed(values={**worst.values, **values, "value": len(results)})
+    return worst.having(**values).having(value=len(results))
 
 
 def _is_missed(kind: str, webhook: Object) -> bool:

@@ -16,7 +16,7 @@ from portkey_migrate.core.hints import file_lines
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import BY_POLICY
-from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION, CheckResult, block, ok, skip, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.inspection.nodes.machine_data import data_folders, folders_left_behind
 
@@ -44,12 +44,12 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
         template = pod_spec(member.kind, context.get(member.ref("source")).object)
         for spec in [template] if template else [pod["spec"] for pod in context.pods(member.ref("source"))]:
             results += _problems(context, ObjectKey(member.kind, member.namespace, member.name), spec)
-    values: dict[str, Any] = {"cluster": "source"}
+    values: Marks = {"cluster": "source"}
     if changes := " and ".join(map(change_of_definition, inventory.folders)):
         otherwise = "Talos refuses it" if inventory.fences["target"] == BY_POLICY else "the app will not find its files"
-        values[FOR_THE_QUESTION] = f"A manifest that you apply on Talos has to mount {changes}, or {otherwise}."
-        values[FOR_THE_EVENING] = True
-    return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values=values)
+        values["for_the_question"] = f"A manifest that you apply on Talos has to mount {changes}, or {otherwise}."
+        values["for_the_evening"] = True
+    return worst_of(results, ok("the app mounts no path that Talos lacks")).having(**values)
 
 
 def _problems(context: Context, key: ObjectKey, spec: Mapping[str, Any]) -> Iterator[CheckResult]:

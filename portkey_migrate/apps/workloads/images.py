@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Fields, Observation, Ref
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, unknown
 from portkey_migrate.core.steps import OnRollback, inventory_of
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.inspection.workloads.images import (
@@ -99,7 +99,7 @@ def images_are_equal(context: Context) -> CheckResult:
         wanted = f"{shell_word(original.partition('@')[0])}@{runs}"
         is_in_git = inventory.deployed_by or (inventory.applications and context.uses("target", ARGOCD))
         fixes.append(FileEdit("commit", f"image: {wanted}") if is_in_git else Fix(f"set for {name} on Talos", f"image: {wanted}"))
-    values: dict[str, Any] = {"value": ", ".join(same) or "none", "threshold": ", ".join(sorted(set(running.values()))), "cluster": "both"}
+    values: Marks = {"value": ", ".join(same) or "none", "threshold": ", ".join(sorted(set(running.values()))), "cluster": "both"}
     if not same and not different:
         return block("Talos has no workload of the app: GitOps created none", cluster="target")
     if different:

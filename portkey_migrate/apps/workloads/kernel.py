@@ -19,7 +19,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
 from portkey_migrate.core.model import Member, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.on_talos import is_from_git
@@ -129,7 +129,7 @@ def _probed(context: Context, member: Member, container: str, lack: Lack, probe:
         return report(context, "kernel", [f"{member.label}/{container}"], f"{name} {probe.what}", lack.remedy)
     if answer is not None and re.search(probe.lacks_it, f"{answer.stdout}\n{answer.stderr}"):
         return ok(_SUFFICES)
-    return warn(f"{name} {lack.what}", lack.remedy, **{FOR_THE_QUESTION: f"{name} {lack.what}."})
+    return warn(f"{name} {lack.what}", lack.remedy, for_the_question=f"{name} {lack.what}.")
 
 
 def _refusal(context: Context, member: Member, what: str, remedy: str) -> CheckResult:

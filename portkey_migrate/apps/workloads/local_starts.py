@@ -7,19 +7,19 @@ Only the digest of a newer build can stay (`newer_builds.py`).
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.pods.placeholder_pods import NODES_WITH_IMAGES, RECORDED_BY, nodes_with_images
-from portkey_migrate.apps.workloads.newer_builds import DIGESTS, OPERATED_DIGESTS, is_deployed_by_gitops, kept_builds, newer_builds, what_stays
+from portkey_migrate.apps.pods.placeholder_pods import RECORDED_BY, nodes_with_images
+from portkey_migrate.apps.workloads.newer_builds import is_deployed_by_gitops, kept_builds, newer_builds, what_stays
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.local_images import own_template, replacements
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, containers_of, is_on
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, CheckResult, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
-from portkey_migrate.inspection.workloads.images import has_data, running_tags
+from portkey_migrate.inspection.workloads.images import KnownImages, has_data, running_tags
 from portkey_migrate.systems.kube import kube_of, template
 from portkey_migrate.systems.kube.template import IMAGES, KEY, LOCAL, OWN, REPLACEMENTS, WORKLOAD
 
@@ -86,8 +86,8 @@ class UseLocalImages(_OfTemplate):
 
     def _digests(self, context: Context) -> dict[str, str]:
         """If Talos has pulled a newer build since the move, the data can need that one."""
-        result = context.results.get(RECORDED_BY[self.side]) or ok()
-        digests = dict(result.values.get(DIGESTS, {}).get(str(self._key)) or {})
+        known = KnownImages.of(context.results.get(RECORDED_BY[self.side])) or KnownImages()
+        digests = dict(known.digests.get(str(self._key), {}))
         if self._follows_talos(context):
             digests |= running_tags(context, self._key.ref("target"))
         return digests
@@ -128,7 +128,7 @@ class RestoreOwnImages(_OfTemplate):
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = ok() if change.is_noop else super().verify(change, context)
         text = what_stays(context, self._key) if result.passes and self.side == "source" else ""
-        return warn(text, **{LEFTOVER: str(self._key)}) if text else result
+        return warn(text, leftover=str(self._key)) if text else result
 
 
 @check(
@@ -140,22 +140,25 @@ class RestoreOwnImages(_OfTemplate):
 )
 def starts_need_no_registry(context: Context) -> CheckResult:
     """No Pod that an operator creates for the app pulls at each start. The journal records the images and nodes of the others, for a rollback."""
-    values: dict[str, Any] = {DIGESTS: {}, NODES_WITH_IMAGES: {}, "cluster": "source"}
+    digests = {}
+    nodes = {}
+    operated = {}
     pulling = []
     for member in inventory_of(context).members:
         pods = context.pods(member.ref("source"))
         key = str(ObjectKey(member.kind, member.namespace, member.name))
         if member.kind not in BUILT_IN and (builds := kept_builds(pods)):
-            values.setdefault(OPERATED_DIGESTS, {})[key] = builds
+            operated[key] = builds
         if member.kind in OWNERS:
-            values[DIGESTS][key] = running_tags(context, member.ref("source"))
-            values[NODES_WITH_IMAGES][key] = nodes_of(pods)
+            digests[key] = running_tags(context, member.ref("source"))
+            nodes[key] = nodes_of(pods)
         elif member.kind not in BUILT_IN and any(map(_always_pulls, pods)):
             pulling.append(f"{member.kind} {member.name}")
+    values: Marks = {"details": KnownImages(digests, nodes, operated), "cluster": "source"}
     if not pulling:
         return ok("the running images are recorded for a rollback", **values)
     what = f"{listed(pulling)} can start only while the registry answers, even in a rollback"
-    return warn(what, "let its operator give the Pods `imagePullPolicy: IfNotPresent`", **values, **{FOR_THE_QUESTION: f"{what}."})
+    return warn(what, "let its operator give the Pods `imagePullPolicy: IfNotPresent`", **values, for_the_question=f"{what}.")
 
 
 def _always_pulls(pod: Mapping[str, Any]) -> bool:

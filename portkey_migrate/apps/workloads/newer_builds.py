@@ -14,11 +14,11 @@ If both are left out, the operator has to set the digest, and is asked before th
 import hashlib
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import astuple
+from dataclasses import astuple, dataclass
 from typing import NamedTuple
 
 from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
-from portkey_migrate.apps.pods.placeholder_pods import NODES_WITH_IMAGES, Spec
+from portkey_migrate.apps.pods.placeholder_pods import Spec
 from portkey_migrate.apps.workloads.placeholders import LASTING, EndPlaceholder, MakePlaceholder, has_its_images, problem_of, waiting
 from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
 from portkey_migrate.core.cluster.local_images import keeps_old_build, own_template, with_own_template
@@ -28,14 +28,11 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Member, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Details, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
-from portkey_migrate.inspection.workloads.images import digest, digests_of, has_data, short_reference
+from portkey_migrate.inspection.workloads.images import KnownImages, digest, digests_of, has_data, short_reference
 from portkey_migrate.systems.kube.clients import KUBECTL
 
-DIGESTS = "digests"  # a value of a result: by workload, what `running_tags` has returned
-OPERATED_DIGESTS = "operated_digests"  # the same for the Pods of operators, which are not pinned
-_TAG = "pulled_tag"  # a value of the result of `PullTag`
 _DIGEST = re.compile(r"sha\d+:\w+")
 
 
@@ -68,9 +65,9 @@ def newer_builds(context: Context, side: Side) -> list[NewerBuild]:
 def _builds_of(member: Member, context: Context, side: Side) -> Iterator[NewerBuild]:
     """Init containers count too, because they often convert the data."""
     key = ObjectKey(member.kind, member.namespace, member.name)
-    recorded = _before_the_move(context, DIGESTS).get(str(key), {})
+    recorded = _before_the_move(context).digests.get(str(key), {})
     compared = context.results.get("images-are-equal")  # it also has CronJobs
-    references = {*recorded.values(), *(str(compared.values.get("value")).split(", ") if compared else ())}
+    references = {*recorded.values(), *(str(compared.value).split(", ") if compared else ())}
     ran = set(filter(_DIGEST.fullmatch, references))
     # For a workload without a Pod, that check has the tag. Nobody knows which build K3s has for it.
     known_tags = {*recorded, *(tag for tag in member.tagged_images if tag not in references)}
@@ -89,9 +86,8 @@ def _builds_of(member: Member, context: Context, side: Side) -> Iterator[NewerBu
                 yield build
 
 
-def _before_the_move(context: Context, value: str) -> Spec:
-    result = context.results.get("starts-need-no-registry")
-    return dict(result.values.get(value, {})) if result is not None else {}
+def _before_the_move(context: Context) -> KnownImages:
+    return KnownImages.of(context.results.get("starts-need-no-registry")) or KnownImages()
 
 
 # ---- the measures ----
@@ -126,7 +122,7 @@ def _name_of(pod: Spec) -> str:
 
 def _nodes_with_tag(context: Context, build: NewerBuild) -> Iterator[str]:
     """A node lists only its largest images, so those count too on which the app has run."""
-    ran_on = set[str]().union(*_before_the_move(context, NODES_WITH_IMAGES).values())
+    ran_on = set[str]().union(*_before_the_move(context).nodes_with_images.values())
     for node in filter(is_node_ready, context.list("source", "Node")):
         lists_it = any(
             short_reference(build.tag) in map(short_reference, image.get("names") or ()) for image in value_at(node, "status.images") or ()
@@ -148,6 +144,11 @@ def pulls_of_tags(context: Context, builds: Sequence[NewerBuild]) -> list[Step]:
 def _pod_of(step: PullTag | EndTagPull) -> Ref:
     suffix = hashlib.sha256(f"{step.member} {step.tag} {step.node}".encode()).hexdigest()[:10]
     return Ref(step.side, "Pod", step.namespace, f"pm-placeholder-{suffix}")
+
+
+@dataclass(frozen=True)
+class _Pull(Details):
+    pulled_tag: str
 
 
 class PullTag(MakePlaceholder):
@@ -179,7 +180,7 @@ class PullTag(MakePlaceholder):
         if pod is None:
             return self._failure(context, self._admitted_pod(context)[1] or f"Pod {change.ref.name} was deleted")
         if has_its_images(pod):
-            return ok(f"node {self.node} has pulled {self.tag}", **{_TAG: self.tag})
+            return ok(f"node {self.node} has pulled {self.tag}", details=_Pull(self.tag))
         problem = problem_of(pod, change.ref, context)
         text = f"Pod {change.ref.name}: {problem or f'the pull of {self.tag} has not finished'}"
         is_over = context.seconds_since(f"began:{self.name}") > (LASTING if problem or context.migration.is_down() else LONGEST_PULL)
@@ -195,8 +196,8 @@ class PullTag(MakePlaceholder):
             if build.tag == self.tag and not _keeps_digest(context, build):
                 pin = Fix(f"if K3s cannot pull the tag, {_remedy(context, build)} before you accept this")
                 harm = f"{what}. K3s would start that image on the newer data"
-                return report(context, "older-build", [self.tag], harm, [*repeat, pin], **{_TAG: self.tag})
-        return warn(what, **{_TAG: self.tag})
+                return report(context, "older-build", [self.tag], harm, [*repeat, pin], details=_Pull(self.tag))
+        return warn(what, details=_Pull(self.tag))
 
 
 def _runs_on_talos(context: Context) -> bool:
@@ -243,7 +244,7 @@ def forecast(context: Context, build: NewerBuild) -> str:
 
 def older_builds_of_operators(context: Context) -> list[str]:
     """A warning for each image of an operator's Pods of which K3s would start an older build. Only the owner knows the field that names it."""
-    recorded = _before_the_move(context, OPERATED_DIGESTS)
+    recorded = _before_the_move(context).operated_digests
     if not recorded or "target" not in context.identity or not has_data(inventory_of(context)):
         return []
     warnings = []
@@ -269,7 +270,7 @@ def what_stays(context: Context, workload: ObjectKey) -> str:
 
 def _next_restart(context: Context, build: NewerBuild) -> str:
     what = f"{build.workload.kind} {build.workload.name} runs a newer image for {build.tag} than before its move"
-    is_pulled = {result.verdict for result in context.results.values() if result.values.get(_TAG) == build.tag} == {"ok"}
+    is_pulled = {result.verdict for result in context.results.values() if _Pull.of(result) == _Pull(build.tag)} == {"ok"}
     if digest(build.image):
         return f"{what}, and keeps its digest until you set another image" if is_pulled else f"{what}. Set {build.setting} in your own manifest too"
     if is_pulled:

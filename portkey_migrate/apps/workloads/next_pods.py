@@ -51,7 +51,7 @@ def workloads_can_start_again(context: Context) -> CheckResult:
     if context.plan.moves_at_once or (context.app is not None and context.app.trial == SKIP):
         results += saved_addresses(context)  # otherwise the trial decides
     worst = worst_of(results, ok("K3s could create each Pod again"))
-    return worst.changed(values={**worst.values, "cluster": "source"})
+    return worst.having(cluster="source")
 
 
 def _obstacles(context: Context, member: Member, workload: Object) -> Iterator[CheckResult]:

@@ -8,7 +8,6 @@ from portkey_migrate.apps.pods.helper_pods import PATIENCE, is_for_one_pod, plac
 from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
 from portkey_migrate.apps.pods.placeholder_pods import (
     COMMAND,
-    NODES_WITH_IMAGES,
     Spec,
     has_shares,
     label_of,
@@ -22,7 +21,7 @@ from portkey_migrate.apps.workloads.device_paths import with_device_types
 from portkey_migrate.apps.workloads.pod_remedies import run_pod
 from portkey_migrate.apps.workloads.sysctls import allow_sysctls
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_ready
+from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.local_images import preferring
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import claims_of_pods, containers_of, pod_spec, pod_template_labels
@@ -34,7 +33,7 @@ from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import count
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
 from portkey_migrate.inspection.storage.nfs import share_of
-from portkey_migrate.inspection.workloads.images import image_ids, imported_images
+from portkey_migrate.inspection.workloads.images import KnownImages, image_ids, imported_images
 from portkey_migrate.inspection.workloads.pod_problems import has_no_node, is_refused, pending_warning, problems_of, why_it_waits
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -224,7 +223,7 @@ def target_can_run_the_pods(context: Context) -> CheckResult:
         return skip("the app has no placeholder", cluster="target")
     problems = [result for result in results if result.verdict in ("block", "warn")]
     worst = worst_of(problems, ok(f"Talos has the capacity and the images for {count(len(results), 'Pod')}", cluster="target"))
-    worst = worst.changed(values={**worst.values, NODES_WITH_IMAGES: nodes})
+    worst = worst.having(details=KnownImages(nodes_with_images=nodes))
     return next((result for result in results if result.verdict == "not-yet" and worst.passes), worst)
 
 
@@ -234,7 +233,7 @@ def _answer(member: Member, pod: Spec, context: Context) -> CheckResult:
         return _compare_imported(member, pod, context)
     problem, since = problem_of(pod, ref, context), f"problem of {pod['metadata']['uid']}"
     if not problem:
-        context.observations.pop(since, None)
+        context.forget(since)
         return waiting(ref, f"{name} waits for {'its images' if pod['spec'].get('nodeName') else 'a node and its volumes'}")
     is_about_a_share = problem.startswith("FailedMount") and "hostPath" not in problem and has_shares(pod["spec"])
     is_about_the_node = not pod["spec"].get("nodeName") or (problem.startswith("FailedMount") and not is_about_a_share)
@@ -283,4 +282,4 @@ def _compare_imported(member: Member, pod: Spec, context: Context) -> CheckResul
 
 
 def waiting(pod: Ref, why: str) -> CheckResult:
-    return not_yet(why, Ref(pod.system, "Pod", pod.namespace, ""), "placeholders", **{RETRY_AFTER: _LOOK_AGAIN})
+    return not_yet(why, Ref(pod.system, "Pod", pod.namespace, ""), "placeholders", retry_after=_LOOK_AGAIN)

@@ -13,7 +13,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, arguments, file_lines
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, matches, products, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.inspection.nodes.node_liveness import on_lost_nodes
@@ -67,7 +67,7 @@ def app_is_as_planned(context: Context) -> CheckResult:
         return unknown("the app cannot be read from K3s")
     members = ", ".join(f"{m.kind} {m.name}" for m in inventory.members)
     hosts = ", ".join(dict.fromkeys(f"{host.name} by {host.kind.partition('.')[0]} {host.ingress}" for host in inventory.hosts)) or "no route"
-    values = {"value": members, "threshold": ", ".join(context.app.members) or context.app.name, "cluster": "source"}
+    values: Marks = {"value": members, "threshold": ", ".join(context.app.members) or context.app.name, "cluster": "source"}
     workloads = f"{members} in {', '.join(inventory.namespaces)}" if members else "no workload"
     return ok(f"{workloads}; {hosts}; {products(inventory.platforms)}", **values)
 
@@ -89,7 +89,7 @@ def app_keeps_no_data(context: Context) -> CheckResult:
             f"{member.name}: {value_at(claim, 'metadata.name')} (volumeClaimTemplate)"
             for claim in value_at(workload, "spec.volumeClaimTemplates") or []
         ]
-    values: dict[str, Any] = {"value": len(volumes_found), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(volumes_found), "threshold": 0, "cluster": "source"}
     if volumes_found:
         return block(
             f"the app has volumes: {'; '.join(volumes_found)}", "use a method that moves the app's data (phases/apps.yaml: method)", **values
@@ -114,7 +114,7 @@ def source_is_serving(context: Context) -> CheckResult:
             ready = sum(is_ready(pod) for pod in context.pods(member.ref("source")))
             ready_pods, all_pods = ready_pods + ready, all_pods + wanted
             not_ready += [f"{member.name} has {ready} of {wanted} Pods ready"] if ready < wanted else []
-    values: dict[str, Any] = {"value": ready_pods, "threshold": all_pods, "cluster": "source"}
+    values: Marks = {"value": ready_pods, "threshold": all_pods, "cluster": "source"}
     if switched and len(switched) >= sum(not is_off(member) for member in inventory.members) and (by_hand := _moved_or_gone(context)) is not None:
         return by_hand
     if switched:

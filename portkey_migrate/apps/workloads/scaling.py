@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.workloads import (
 )
 from portkey_migrate.core.errors import LogExcerpt
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Sharing, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.inspection.nodes.node_liveness import allow_silent_node, has_only_copies, nodes_of, on_lost_nodes, record_nodes
@@ -90,9 +90,9 @@ class Scale(_StartOrStop):
         current = sent if len(pods) == sent else replicas_now(context, change.ref, sent)
         if bool(current) != bool(sent):
             what = f"something else has scaled {self.workload} {self.member} to {current}"
-            return block(what, "pause what scales it, then run the command again", **{SEND_AGAIN: True})
+            return block(what, "pause what scales it, then run the command again", send_again=True)
         if current != sent and (ready := sum(map(is_ready, pods))) >= min(current, sent):
-            return ok(f"{ready} Pods ready; something else has scaled it to {current}", wanted=current, pods=len(pods), ready=ready)
+            return ok(f"{ready} Pods ready; something else has scaled it to {current}")
         return _pods_match(change, context, current)
 
 
@@ -155,13 +155,13 @@ class SuspendDaemonSet(Suspend):
         if not wanted and _recorded_replicas(context, change.ref):
             fix = "give a node the labels that its node selector asks for, or let it tolerate the taints"
             refusal = warn if context.rolling_back else block
-            return refusal(f"no {CLUSTERS[self.side]} node can run DaemonSet {self.namespace}/{self.member}", fix, wanted=1, ready=0)
+            return refusal(f"no {CLUSTERS[self.side]} node can run DaemonSet {self.namespace}/{self.member}", fix)
         if ready >= wanted:
-            return ok(f"{ready} of {wanted} Pods ready", wanted=wanted, ready=ready)
+            return ok(f"{ready} of {wanted} Pods ready")
         pods = context.pods(change.ref)
         if context.rolling_back and ready + len(lost := on_lost_nodes(context, self.side, pods)) >= wanted:
-            return warn(f"{ready} of {wanted} Pods ready; these nodes are not ready: {', '.join(nodes_of(lost))}", "", wanted=wanted, ready=ready)
-        return _starting(context, change.ref, f"{ready} of {wanted} Pods ready", watch, wanted=wanted, ready=ready)
+            return warn(f"{ready} of {wanted} Pods ready; these nodes are not ready: {', '.join(nodes_of(lost))}")
+        return _starting(context, change.ref, f"{ready} of {wanted} Pods ready", watch)
 
 
 class KeepOff(Suspend):
@@ -224,16 +224,15 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
         pods = _without_lost_pods(context, pods)
     # No Pod may exist at all: one that is Terminating can still write.
     finished = not pods if replicas == 0 else len(pods) == replicas and all(is_ready(pod) for pod in pods)
-    values = {"wanted": replicas, "pods": len(pods), "ready": sum(is_ready(pod) for pod in pods)}
     if finished:
         where = sorted({pod["spec"].get("nodeName", "") for pod in pods})
-        return ok(f"{replicas} of {replicas} Pods ready on {', '.join(where)}" if replicas else "all Pods have terminated", **values)
+        return ok(f"{replicas} of {replicas} Pods ready on {', '.join(where)}" if replicas else "all Pods have terminated")
     watch = Ref(change.ref.system, "Pod", change.ref.namespace, "")
     if replicas and change.ref.system == "source" and before_the_drain(context):
-        return warn(WAITS, "", **values)
+        return warn(WAITS)
     if replicas:
-        return _starting(context, change.ref, f"{values['ready']} of {replicas} Pods ready, {len(pods)} created", watch, **values)
-    result = not_yet(f"{count(len(pods), 'Pod has', 'Pods have')} not terminated", watch=watch, waits_for="Pods to terminate", **values)
+        return _starting(context, change.ref, f"{sum(map(is_ready, pods))} of {replicas} Pods ready, {len(pods)} created", watch)
+    result = not_yet(f"{count(len(pods), 'Pod has', 'Pods have')} not terminated", watch=watch, waits_for="Pods to terminate")
     result = with_known_end(result, pods, context, waits=context.rolling_back)
     if change.ref.system != "source":
         if has_only_copies(context):  # else `recorded_nodes` also knows a node whose Pod was deleted by force
@@ -243,14 +242,14 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
     return allow_silent_node(context, result)
 
 
-def _starting(context: Context, workload: Ref, progress: str, watch: Ref, **values: Any) -> CheckResult:
+def _starting(context: Context, workload: Ref, progress: str, watch: Ref) -> CheckResult:
     """The result for a workload whose Pods are not ready. It blocks if waiting for the limit would only lengthen the downtime."""
     why, looks = explain(context, workload, context.pods(workload))
     if workload.system == "target" and not context.rolling_back and (cause := _why_start_fails(context)):
-        return block(f"the app cannot start: {cause}", looks, **values)
+        return block(f"the app cannot start: {cause}", looks)
     if workload.system == "source" and looks and cannot_start(context.pods(workload)):  # there is no further cluster to go back to
-        return not_yet(f"{why}. See why: {looks[-1]}", watch, "you to repair the app on K3s", **values).changed(fix=looks)
-    result = not_yet(f"{progress}{f': {why}' if why else ''}", watch, "Pods to be ready", **values).changed(fix=looks)
+        return not_yet(f"{why}. See why: {looks[-1]}", watch, "you to repair the app on K3s").changed(fix=looks)
+    result = not_yet(f"{progress}{f': {why}' if why else ''}", watch, "Pods to be ready").changed(fix=looks)
     is_probed = "Readiness probe failed" in why or "Startup probe failed" in why
     only_starts = is_probed and not any(any(problems_of(pod)) for pod in context.pods(workload))
     return result.normal_for(60) if only_starts else result

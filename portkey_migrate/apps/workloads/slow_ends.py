@@ -9,7 +9,7 @@ from typing import Any
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.results import END_IS_KNOWN, CheckResult
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.text import duration
 from portkey_migrate.inspection.workloads.in_containers import run_in
 
@@ -57,4 +57,4 @@ def with_known_end(result: CheckResult, pods: Sequence[Mapping[str, Any]], conte
     if not ends or max(ends) <= context.now():
         return result
     message = f"{result.message} (the grace period is over at {max(ends):%H:%M:%S} UTC)"
-    return result.changed(message=message, values={**result.values, END_IS_KNOWN: waits})
+    return result.changed(message=message).having(end_is_known=waits)

@@ -27,7 +27,7 @@ _CALLED_AT_START = re.compile("issuer|discovery|well.known|jwks|authority|provid
 @check(needs_target=False, real_case="test_starts.py::test_scaled_app_moves_and_returns", sources="facts/kubernetes#scalers", settled_by=("time",))
 def scalers_are_paused(context: Context) -> CheckResult:
     """KEDA is paused for the app on both clusters, and nothing has scaled up its prepared workloads on Talos."""
-    return worst_of(_scalers(context), ok("no scaler is known to start or stop the app")).changed(values={"cluster": "both"})
+    return worst_of(_scalers(context), ok("no scaler is known to start or stop the app")).having(cluster="both")
 
 
 def _scalers(context: Context) -> Iterator[CheckResult]:
@@ -103,7 +103,7 @@ def awaited_jobs_are_on_target(context: Context) -> CheckResult:
                 results.append(block(what, [FileEdit(to_copy="# create a Job of that name that does nothing:"), create]))
             elif not is_prepared and str(job) not in (*inventory.owned, *inventory.shared):
                 results.append(warn(what, "once Talos has the namespace, create a Job of that name there"))
-    return worst_of(results, ok("no Pod is known to wait for a Job that Talos lacks")).changed(values={"cluster": "both"})
+    return worst_of(results, ok("no Pod is known to wait for a Job that Talos lacks")).having(cluster="both")
 
 
 def _awaited_jobs(workload: ObjectKey, assignment: Assignment) -> list[ObjectKey]:

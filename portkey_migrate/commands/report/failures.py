@@ -16,7 +16,6 @@ from portkey_migrate.commands.report.status.serving import OpenTransition, effec
 from portkey_migrate.core.errors import FailedMove, Locked, MigrateError, NotVerified, OutsideWindow, PlanInvalid, RolledBack
 from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import API_VERSION
-from portkey_migrate.core.model.results import NEEDS_ACTION
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.to_undo import leftovers
 
@@ -56,7 +55,7 @@ def _after_rollback(error: RolledBack, failed: FailedMove, tz: tzinfo | None) ->
     results = [row.result for row in rows if row.transition == failed.transition.id and row.result is not None]
     if isinstance(error.failed, NotVerified) and error.failed.result is not None:
         results.append(error.failed.result)
-    actions = "".join(f" {result.values[NEEDS_ACTION]}" for result in results if NEEDS_ACTION in result.values)
+    actions = "".join(f" {result.needs_action}" for result in results if result.needs_action)
     state = f"{subject.id} is {subject.state}.{actions if actions or error.down or error.others else ' No action is needed now.'}"
     beginning = f"{subject.name} {_what_failed(error) or 'could not move'}. It" if subject.kind == "app" else subject.id
     what = f"{rolled_back(beginning, rows, failed.transition, now, tz)}{downtime}"
@@ -88,7 +87,7 @@ def rolled_back(subject: str, rows: Sequence[Any], rollback: Any, now: datetime,
     if not answers:
         return f"{subject} was rolled back."
     last = answers[-1]
-    status = (last.result.values if last.result is not None else {}).get("value", "")
+    status = (last.result and last.result.value) or ""
     at = " at ".join(part for part in (str(status), words.clock(last.done_at, now, tz)) if part)
     writer = " Only K3s has the volume open." if any(effect(row) == "one-writer:source" for row in done) else ""
     return f"{subject} was rolled back to K3s and answers ({at}).{writer}"

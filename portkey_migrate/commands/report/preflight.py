@@ -17,7 +17,7 @@ from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, arguments
 from portkey_migrate.core.model.findings import Acceptance
-from portkey_migrate.core.model.results import ACCEPTED, RECORDED_ANSWERS, joined_fixes
+from portkey_migrate.core.model.results import joined_fixes
 from portkey_migrate.core.text import count, listed
 
 # ---- causes ----
@@ -131,7 +131,7 @@ class Preflight(NamedTuple):
         """Each accepted finding with its message, and then the other lines of the plan, such as those for the checks inside a move."""
         found: dict[str, str] = {}
         for record in self.results:
-            found |= record.result.values.get(ACCEPTED, {})
+            found |= record.result.accepted
         findings = [*map(Acceptance.parse, found)]
         return found | {str(line): _reason(line) for line in self.acceptances if not any(map(line.covers, findings))}
 
@@ -345,7 +345,7 @@ def _same_warnings_together(records: Sequence[Any]) -> list[list[Any]]:
 
 
 def _values(answer: Any) -> str:
-    text = ", ".join(f"{key}={value}" for key, value in answer.values.items() if key not in (RECORDED_ANSWERS, ACCEPTED))
+    text = ", ".join(f"{key}={value}" for key, value in answer.values.items() if key not in ("answers", "accepted"))  # they have many lines
     return f" ({text})" if text else ""
 
 

@@ -66,7 +66,7 @@ class Finding(NamedTuple):
     @property
     def reason(self) -> str:
         """What it has in common with the same finding on other machines."""
-        return str(self.result.values.get("cause", self.result.message))
+        return self.result.reason or self.result.message
 
 
 def examine(
@@ -241,7 +241,7 @@ class Examination:
         hosts, machine = cast("Hosts", self.connections.system("hosts")), f"{name}@{address}"
         reason, fix = hosts.obstacle(machine, timeout=LIMIT)
         if reason:
-            return block(f"{address}: {reason}", fix, cause=reason)
+            return block(f"{address}: {reason}", fix, reason=reason)
         service = hosts.service(machine, role=role)
         return ok(f"root on {address} through {how}; {service.unit} runs K3s")
 

@@ -24,7 +24,6 @@ from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import AppInventory, NodeInventory, Ref
 from portkey_migrate.core.model.kept_files import exposed
 from portkey_migrate.core.model.relocation import RELOCATE
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, CopiedObjects
 from portkey_migrate.core.syncing import replace_file
@@ -57,7 +56,7 @@ from portkey_migrate.moves.triggers.finish import Finish, Reclaim
 from portkey_migrate.systems.k3s import object_file
 from portkey_migrate.traffic.addresses.steps import ForAddress
 from portkey_migrate.traffic.answers import checks as answers_checks
-from portkey_migrate.traffic.answers.record import Severity
+from portkey_migrate.traffic.answers.record import Severity, severity_of
 
 REPORT = "closing-report.md"
 _TALOS, _K3S, _HERE = "Talos", "K3s", "this computer"
@@ -170,7 +169,7 @@ class Finisher:
 
     def _ahead(self, context: Context, records: Sequence[CheckRecord]) -> Ending:
         ending = self._ending(refs_of(context.copies), context)
-        said = {record.check: str(record.result.values[FOR_THE_QUESTION]) for record in records if FOR_THE_QUESTION in record.result.values}
+        said = {record.check: record.result.for_the_question for record in records if record.result.for_the_question}
         statements = [*(text.removesuffix(".") for text in said.values()), *self._about_k3s(context), *self._only_copies(context)]
         if phases := [phase.name for phase in self.plan.phases if not self.subjects.reached(phase.id, CLOSED)]:
             statements.append(f"The rest of these phases will not run: {listed(phases, _SHOWN)}")
@@ -263,7 +262,7 @@ class Finisher:
             except MigrateError as error:
                 yield f"{app.name} could not be checked: {error.what}"
                 continue
-            if not result.passes and Severity[result.values.get("severity", Severity.DOWN.name)] >= Severity.DOWN:
+            if not result.passes and severity_of(result) >= Severity.DOWN:
                 yield f"{app.name} does not answer as before its move: {result.message}"
 
     def _what_stays(self, changes: Sequence[Ref], context: Context) -> Iterator[Listed]:

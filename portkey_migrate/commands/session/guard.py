@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.apps.fence import Fence, close_fence
 from portkey_migrate.apps.gitops import platforms
-from portkey_migrate.apps.objects.health import UNHEALTHY, objects_are_healthy, subject_of_the_platform
+from portkey_migrate.apps.objects.health import Unhealthy, objects_are_healthy, subject_of_the_platform
 from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of, runs_only_on_k3s
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.commands.report.team import messages
@@ -27,7 +27,7 @@ from portkey_migrate.moves.rollback.waivers import command_after_rollback_by_han
 from portkey_migrate.moves.subjects.waiting import repeat_until_final
 from portkey_migrate.moves.triggers.refresh import find_outdated
 from portkey_migrate.traffic.answers import checks as answers_checks
-from portkey_migrate.traffic.answers.record import Severity
+from portkey_migrate.traffic.answers.record import Severity, severity_of
 from portkey_migrate.traffic.name_servers import dns_since_the_move
 
 if TYPE_CHECKING:
@@ -234,9 +234,9 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
     result = answers_checks.differences_since_the_move(context)
     if result.verdict == "not-yet":
         result = repeat_until_final(context, partial(answers_checks.differences_since_the_move, context), _RESTART)
-    if "unread" in result.values:
+    if result.is_unread:
         raise Unreachable(f"{subject.id} {result.message}", hint="migrate doctor")
-    severity = Severity[result.values["severity"]] if "severity" in result.values else Severity.NOTICE if result.passes else Severity.DOWN
+    severity = severity_of(result)
     if severity in _FINDINGS:
         key, title = _FINDINGS[severity]
         remedy = result.fixes[0].text.removesuffix(":") if result.fixes else ""
@@ -250,10 +250,10 @@ def _unhealthy(subject: str, name: str, context: Context) -> Iterator[Finding]:
     result = objects_are_healthy(context)
     if result.verdict == "not-yet":
         result = repeat_until_final(context, partial(objects_are_healthy, context), objects_are_healthy.timeout)
-    if texts := result.values.get(UNHEALTHY):
+    if (found := Unhealthy.of(result)) and found.unhealthy:
         commands = "".join(f"\n{line}" for line in result.remedies)
-        message = Message("problem", f"An object of {name} is not healthy on Talos", f"{'; '.join(texts)}.{commands}")
-        yield Finding(f"{subject}:{UNHEALTHY}", message, is_wrong=True)
+        message = Message("problem", f"An object of {name} is not healthy on Talos", f"{'; '.join(found.unhealthy)}.{commands}")
+        yield Finding(f"{subject}:unhealthy", message, is_wrong=True)
 
 
 def _names(subject: Subject, context: Context, patience: float) -> Iterator[Finding]:

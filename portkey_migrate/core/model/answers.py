@@ -1,9 +1,12 @@
 """How an app answers its users. The check `hosts-answer-before-the-move` stores these fields in the journal, so none is ever renamed."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, fields
 from datetime import datetime
 from http import HTTPStatus
 from typing import Any
+
+from portkey_migrate.core.model.results import Details
 
 #: What a TCP port does with a new connection: it refuses or closes it, sends something first, or waits for the client.
 CLOSED, GREETS, WAITS = "closed", "greets", "waits"
@@ -85,3 +88,23 @@ class Answer:
     def restored(cls, stored: dict[str, Any]) -> Answer:
         values = {field.name: stored[field.name] for field in fields(cls) if field.name in stored}
         return cls(**{**values, "certificate_names": tuple(stored.get("certificate_names", ()))})
+
+
+@dataclass(frozen=True)
+class RecordedAnswers(Details):
+    """How an app answers at each place."""
+
+    answers: Mapping[str, dict[str, Any]]  # the key of a place → what `Answer.stored` has returned
+
+    def by_place(self) -> dict[str, Answer]:
+        return {key: Answer.restored(answer) for key, answer in self.answers.items()}
+
+
+@dataclass(frozen=True)
+class Asked(Details):
+    """Where a check has asked an app first."""
+
+    address: str | None = None
+    path: str | None = None
+    direct: bool | None = None  # that address is one of Talos
+    without_route: bool | None = None

@@ -8,8 +8,8 @@ from typing import Any, Literal, Self, TypedDict, Unpack
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, Fixes, HowToAccept
 from portkey_migrate.core.model import Ref
-from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.text import listed, visible
+lazy from portkey_migrate.core.model.stored_values import decode
 
 #: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
 FOR_THE_QUESTION = "for_the_question"
@@ -67,6 +67,7 @@ class Marks(TypedDict, total=False):
     about_the_drain: bool
     on_machine: str
     loss: str
+    open_routes: Sequence[str]
     accepted: Mapping[str, str]
     owner_can_mend: bool
     needs_action: str
@@ -76,7 +77,7 @@ class Marks(TypedDict, total=False):
     send_again: bool
     can_resume: bool
     retry_after: float
-    progress: float
+    progress: float | None
     has_advanced: bool
     end_is_known: bool
     is_unread: bool
@@ -119,7 +120,7 @@ class Details:
     """Base of what one check or step tells its readers: `ok(why, details=Counts(...))` writes it, and `Counts.of(result)` reads it.
 
     The journal stores each field under its name, so a field is never renamed, and a new one needs a default. One whose default is None
-    is left out while it is None.
+    is left out while it is None. A field holds only what JSON can: texts, numbers, sequences and mappings.
     """
 
     @classmethod
@@ -127,9 +128,26 @@ class Details:
         """None if there is no result, or if it lacks a field that has no default."""
         if result is None:
             return None
-        stored = {one.name: result.values[_key(one.name)] for one in fields(cls) if _key(one.name) in result.values}
-        required = {one.name for one in fields(cls) if one.default is MISSING and one.default_factory is MISSING}
-        return decode(cls, stored) if required <= stored.keys() else None
+        needed = (one.name for one in fields(cls) if one.default is MISSING and one.default_factory is MISSING)
+        return cls.required(result) if all(_key(name) in result.values for name in needed) else None
+
+    @classmethod
+    def required(cls, result: CheckResult) -> Self:
+        """As `of`, for a result that must have them."""
+        return cls(**cls._stored(result))
+
+    @classmethod
+    def _stored(cls, result: CheckResult) -> dict[str, Any]:
+        return {one.name: result.values[_key(one.name)] for one in fields(cls) if _key(one.name) in result.values}
+
+
+@dataclass(frozen=True)
+class NestedDetails(Details):
+    """Details that contain dataclasses. Reading them loads pydantic, which `migrate status` does without."""
+
+    @classmethod
+    def required(cls, result: CheckResult) -> Self:
+        return decode(cls, cls._stored(result))
 
 
 @dataclass(frozen=True)
@@ -152,6 +170,7 @@ class CheckResult:
     on_machine = _Mark("")  # if the message does not name it. `worst_of` names all machines with the same message at once
     loss = _Mark("")  # the known loss that it names (`core/findings.py`), which also a check that otherwise only warns can refuse
     accepted = _Mark[Mapping[str, str]]({})  # the line of each finding that the plan accepts → what was found
+    open_routes = _Mark[Sequence[str]]([])  # on Talos, as `Kind/namespace/name`: a client gets in through them that K3s keeps out
     owner_can_mend = _Mark(absent=False)  # the owner of a machine can remove the cause, so no automatic rollback follows
     needs_action = _Mark("")  # what the operator has to do, although the rollback has ended
     taken_back = _Mark("")  # the state of the app, after the rows of a commit have taken back all their changes

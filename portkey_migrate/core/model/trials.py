@@ -5,13 +5,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from portkey_migrate.core.model.changes import Side
+from portkey_migrate.core.model.results import Details
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import duration
 
 TRIAL = "trial"  # the method of the task
 TASK_PREFIX = "task/migrate-try-"
-JUDGING_STEP = "judge-trial"  # the values of its result are a `TrialResult`
+JUDGING_STEP = "judge-trial"  # its result has a `TrialResult`
 PASSED, FAILED, INCONCLUSIVE = "passed", "failed", "inconclusive"
 NOT_TRIED = "not-tried"  # in JSON, in place of an outcome
 #: The values of `App.trial`.
@@ -34,7 +35,7 @@ def tried_app(task_id: str) -> str:
 
 
 @dataclass(frozen=True)
-class TrialResult:
+class TrialResult(Details):
     outcome: str
     start_seconds: float | None  # until the app was ready and answered; None: it did not come so far
     findings: Sequence[str]  # sentences, without their full stops

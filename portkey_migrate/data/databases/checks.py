@@ -3,14 +3,14 @@
 A database that starts without its volume creates an empty one.
 """
 
-from typing import Any
+from dataclasses import dataclass
 
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Database
-from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, Details, Marks, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.databases.counts import COUNTED, count_again, count_rows
@@ -72,13 +72,13 @@ def rows_are_counted(context: Context) -> CheckResult:
     except (Unreachable, Blocked) as error:
         return not_yet(_with_reason(error), waits_for="the database to answer", cluster="source").normal_for(20)
     if not rows:
-        return warn("no database that moves has a table, so nothing shows that its data arrives", value=0, rows={}, cluster="source")
+        return warn("no database that moves has a table, so nothing shows that its data arrives", value=0, details=CountedRows({}), cluster="source")
     named = context.app.count if context.app is not None else {}
     if missing := [f"{one.file} of {one.member} has no line with {one.text}" for what, one in named.items() if not rows[what]]:
         return block("; ".join(missing), "correct `count` in phases/apps.yaml", cluster="source")
     each = listed([f"{number} {what}" for what, number in rows.items()], _SHOWN)
     counted = f"{sum(rows.values())} rows in {count(len(rows), 'table')}" if inventory_of(context).databases else each
-    return ok(counted, value=sum(rows.values()), rows=rows, cluster="source")
+    return ok(counted, value=sum(rows.values()), details=CountedRows(rows), cluster="source")
 
 
 @check(scenario="database-empty", when="moving", reads=("target",), timeout=300.0, sources="facts/databases#empty-volume")
@@ -107,14 +107,19 @@ def source_has_its_rows(context: Context) -> CheckResult:
     what = result.message if result.verdict == "block" else f"the rows on K3s were not counted: {result.message}"
     dumps = [f"{context.plan.database_dumps}/{change.ref.name}" for change in context.changes.values() if change.ref.kind == DUMP]
     remedy = f"restore them from {listed(dumps)}, which lacks what was written after it (docs/trouble/recovery.md)" if dumps else "restore a backup"
-    return warn(f"{what}. If rows are missing, {remedy}", cluster="source", **{NEEDS_ACTION: f"Warning: {what}. If rows are missing, {remedy}."})
+    return warn(f"{what}. If rows are missing, {remedy}", cluster="source", needs_action=f"Warning: {what}. If rows are missing, {remedy}.")
+
+
+@dataclass(frozen=True)
+class CountedRows(Details):
+    rows: dict[str, int]  # by table, or by what `count` in the plan names
 
 
 def _compare_rows(context: Context, side: str) -> CheckResult:
-    recorded = context.results.get(COUNTED)
-    if recorded is None or "rows" not in recorded.values:
+    recorded = CountedRows.of(context.results.get(COUNTED))
+    if recorded is None:
         return unknown("the rows on K3s were not counted", cluster=side)
-    before: dict[str, int] = dict(recorded.values["rows"])
+    before = recorded.rows
     try:
         now = count_again(context, side, before, timeout=_COLD_TIMEOUT)
     except (Unreachable, Blocked) as error:
@@ -128,7 +133,7 @@ def _compare_rows(context: Context, side: str) -> CheckResult:
         most_rows_are_gone = sum(min(now.get(table, 0), before[table]) for table in filled) * 2 < sum(before[table] for table in filled)
         if most_rows_are_gone or len(smaller) * 2 > len(filled):  # it probably runs with another, newly created database
             lost = list(dict.fromkeys([*lost, *smaller]))
-    values: dict[str, Any] = {"value": sum(now.values()), "threshold": sum(before.values()), "cluster": side}
+    values: Marks = {"value": sum(now.values()), "threshold": sum(before.values()), "cluster": side}
     differences = [f"{table}: {now.get(table, 'none')} of {before[table]}" for table in lost or fewer]
     if lost:
         return block(f"the data on {CLUSTERS[side]} is not complete: {listed(differences, _SHOWN)}", **values)

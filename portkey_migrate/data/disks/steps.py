@@ -11,7 +11,7 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.versions import minor
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
@@ -135,7 +135,7 @@ def data_disks_can_move(context: Context) -> CheckResult:
     notes += filter(None, dict.fromkeys(_snapshots_of_vm(context, disk) for disk in disks if disk.target_node != disk.node))
     whole = dict.fromkeys(volume.disk for volume in inventory_of(context).volumes if volume.disk and volume.path_on_disk == LINK_TO_TOP)
     notes += [f"Known loss: {loss}." for loss in map(loss_of_owner, whole) if loss]
-    return ok("Talos can mount each disk", **({FOR_THE_QUESTION: " ".join(notes)} if notes else {}))
+    return ok("Talos can mount each disk", for_the_question=" ".join(notes))
 
 
 def _snapshots_of_vm(context: Context, disk: DataDisk) -> str:

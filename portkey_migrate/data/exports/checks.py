@@ -8,11 +8,11 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import EXPORTED, AppInventory, Ref, value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, listed, shell_line
 from portkey_migrate.data.downtime import estimate
 from portkey_migrate.data.exports.repository import EXPORTS, LAST, OBJECTS, exports_of
-from portkey_migrate.data.exports.steps import BackUpVolume
+from portkey_migrate.data.exports.steps import BackUpVolume, Export
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.network.routes import covers
 from portkey_migrate.inspection.nodes.k3s_servers import address_of as machine_address
@@ -29,7 +29,7 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
     host = (urlsplit(place.removeprefix("rest:")).hostname or "").removeprefix("::ffff:")
     machines = {machine_address(node): str(node["metadata"]["name"]) for node in context.list("source", "Node")}
     machines |= {name: name for name in machines.values()}
-    values = {"value": host or place, "cluster": "source"}
+    values: Marks = {"value": host or place, "cluster": "source"}
     fix = FileEdit(to_copy="phases/migration.yaml: all-at-once: exports")
     if host == "localhost" or host.startswith("127."):
         return block(f"{host} points to a different host in each Pod", fix, **values)
@@ -95,7 +95,8 @@ def _last_exports(context: Context) -> dict[str, str]:
         inventory = context.migration.recorded(f"app/{name}")
         for volume in inventory.copied if isinstance(inventory, AppInventory) else ():
             if result := results.get(BackUpVolume(volume.namespace, volume.claim, LAST).name):
-                claims[str(result.values.get("snapshot"))] = f"{volume.namespace}/{volume.claim}"
+                export = Export.of(result)
+                claims[export.snapshot if export else "unfinished"] = f"{volume.namespace}/{volume.claim}"
     return claims
 
 
@@ -110,11 +111,11 @@ def downtime_is_within_limit(context: Context) -> CheckResult:
     parts, limit = estimate(plan, exports_of(context).sizes(), has_backups=has_backups), plan.all_at_once.outage
     total = sum(part.seconds for part in parts)
     longest = ", ".join(f"{part.what} {_about(part.seconds)}" for part in parts[:3])
-    values = {"value": round(total), "threshold": round(limit), "cluster": "source"}
+    values: Marks = {"value": round(total), "threshold": round(limit), "cluster": "source"}
     text = f"expected downtime: about {_about(total)}, limit {as_in_a_plan(limit)}. The longest parts: {longest}"
     if total > limit:
         return block(text, FileEdit(to_copy="phases/migration.yaml: all-at-once: outage"), **values)
-    return ok(text, **values, **{FOR_THE_QUESTION: f"E{text[1:]}."})
+    return ok(text, **values, for_the_question=f"E{text[1:]}.")
 
 
 def _about(seconds: float) -> str:

@@ -1,17 +1,17 @@
 """Exports volumes to a restic repository outside both clusters, and restores them, for a home in which K3s ends before Talos exists."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.pods.helper_pods import PATIENCE, may_be_anywhere, node_of_app
 from portkey_migrate.apps.pods.helper_starts import pending_pod
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import EXPORT_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
-from portkey_migrate.core.model.results import PROGRESS, CheckResult, block, not_yet, ok
+from portkey_migrate.core.model.results import CheckResult, Details, block, not_yet, ok
 from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import count
@@ -63,17 +63,17 @@ class _Job(Step):
         if status["problem"]:
             return block(str(status["problem"]))
         if status["phase"] == "Pending" and (pod := pending_pod(context, self._job.pod)) is not None:
-            return pod.failure(context) or not_yet(str(pod), None, "restic", **{RETRY_AFTER: _PAUSE})
+            return pod.failure(context) or not_yet(str(pod), None, "restic", retry_after=_PAUSE)
         output = exports_of(context).output(self._job.pod, "restic")
         line: Mapping[str, Any] = next((record for record in reversed(output["records"]) if record.get("message_type") in ("status", "summary")), {})
         if status["phase"] != "Succeeded":
             progress = ", ".join(_progress(line)) or "its Pod is starting"
             pause = min(max(line.get("seconds_remaining", 0) / 20, _PAUSE), _LONGEST_PAUSE)
-            share = {PROGRESS: _bytes_done(line) / line["total_bytes"]} if line.get("message_type") == "status" and line.get("total_bytes") else {}
-            return not_yet(progress, None, "restic", **{RETRY_AFTER: pause}, **share)
+            share = _bytes_done(line) / line["total_bytes"] if line.get("message_type") == "status" and line.get("total_bytes") else None
+            return not_yet(progress, None, "restic", retry_after=pause, progress=share)
         if output["problem"]:
             unread = f"restic has ended, and its result cannot be read: {output['problem']}"
-            return block(unread) if output["forbidden"] else not_yet(unread, None, "the log of restic", **{RETRY_AFTER: _PAUSE})
+            return block(unread) if output["forbidden"] else not_yet(unread, None, "the log of restic", retry_after=_PAUSE)
         return self._result(line)
 
     def _result(self, line: Mapping[str, Any]) -> CheckResult:
@@ -98,15 +98,22 @@ class BackUpVolume(_Job):
         if line.get("message_type") != "summary" or not line.get("snapshot_id"):
             return block("restic has ended without a snapshot")
         files, size = int(line["total_files_processed"]), int(line["total_bytes_processed"])
-        return ok(f"{count(files, 'file')}, {mebibytes(size)}", snapshot=line["snapshot_id"], files=files, bytes=size)
+        return ok(f"{count(files, 'file')}, {mebibytes(size)}", details=Export(line["snapshot_id"], files, size))
+
+
+@dataclass(frozen=True)
+class Export(Details):
+    snapshot: str
+    files: int
+    bytes: int
 
 
 def snapshot_of(context: Context, job: Job) -> str:
     """The snapshot that a restore needs. Raises `Blocked` if its backup is not finished: another one could be older."""
-    result = context.results.get(BackUpVolume(job.namespace, job.claim, job.copy).name)
-    if result is None or not result.values.get("snapshot"):
+    export = Export.of(context.results.get(BackUpVolume(job.namespace, job.claim, job.copy).name))
+    if export is None:
         raise Blocked(f"PVC {job.namespace}/{job.claim} has no finished export ({job.copy})", hint="migrate history")
-    return str(result.values["snapshot"])
+    return export.snapshot
 
 
 class TryRestore(_Job):
@@ -123,7 +130,7 @@ class TryRestore(_Job):
             return block("restic has ended without a result")
         # restic leaves out counters that are 0. The totals do not include files that were equal already, but the volume's own folder.
         files = max(line.get("total_files", 0) + line.get("files_skipped", 0) - 1, 0)
-        return ok(f"{files} files and directories are equal", files=files, bytes=line.get("total_bytes", 0) + line.get("bytes_skipped", 0))
+        return ok(f"{files} files and directories are equal")
 
 
 class RestoreVolume(TryRestore):

@@ -15,7 +15,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, unknown, warn
 from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.text import count, listed, shell_line
 from portkey_migrate.data.databases import database_scripts
@@ -99,9 +99,9 @@ def look_into_pods(context: Context, side: str, pods: Sequence[Mapping[str, Any]
     sentences = [f"{title}: {names}" for title, names in (notes | accepted).items() if names]
     if not sentences:
         return ok(f"no data found outside of persistent volumes in {count(len(containers), 'container')}", cluster=side)
-    values: dict[str, Any] = {FOR_THE_QUESTION: " ".join(f"{text[0].upper()}{text[1:]}." for text in sentences), "cluster": side}
+    values: Marks = {"for_the_question": " ".join(f"{text[0].upper()}{text[1:]}." for text in sentences), "cluster": side}
     if left:
-        values[ACCEPTED] = {f"leave-behind: {finding.entry}": "these files are lost with their Pod" for finding in left}
+        values["accepted"] = {f"leave-behind: {finding.entry}": "these files are lost with their Pod" for finding in left}
     message = "; ".join(sentences)
     return warn(message, decision.how_to_decide(ending.get("", ())), **values) if has_doubts else ok(message, **values)
 

@@ -9,7 +9,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.relocation import Relocation
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, warn
+from portkey_migrate.core.model.results import CheckResult, warn
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.relocation.discovery import RESTARTING, mounting_workloads, users_of
 from portkey_migrate.data.relocation.folders import path_on_node
@@ -28,7 +28,7 @@ def side_effects(relocation: Relocation, context: Context) -> Iterator[CheckResu
         yield from _of_own_connection(relocation, context)
     yield from _of_node_addresses(relocation, context)
     for statement in _statements(relocation, context):
-        yield warn(statement, cluster=relocation.side, **{FOR_THE_QUESTION: f"{statement}."})
+        yield warn(statement, cluster=relocation.side, for_the_question=f"{statement}.")
 
 
 def _of_directory_names(relocation: Relocation, context: Context) -> Iterator[CheckResult]:
@@ -68,7 +68,7 @@ def _of_node_addresses(relocation: Relocation, context: Context) -> Iterator[Che
     if relocation.side == "source" and not relocation.is_rollback and not context.migration.is_down():
         yield report(context, "node-address", (), what, cluster=relocation.side)
     else:
-        yield warn(what, cluster=relocation.side, **{FOR_THE_QUESTION: f"C{what[1:]}."})
+        yield warn(what, cluster=relocation.side, for_the_question=f"C{what[1:]}.")
 
 
 def _statements(relocation: Relocation, context: Context) -> Iterator[str]:

@@ -15,7 +15,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip, worst_of
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain
@@ -50,7 +50,7 @@ def volume_is_retained(context: Context) -> CheckResult:
     volumes = product(inventory_of(context).reused, ("source", "target"))
     not_retained = [(side, volume.volume, policy) for volume, side in volumes if (policy := value_at(_pv(context, side, volume), POLICY)) != "Retain"]
     found = ", ".join(f"{side} {policy or 'does not exist'}" for side, _, policy in not_retained)
-    values = {"value": found or "Retain", "threshold": "Retain", "cluster": "both"}
+    values: Marks = {"value": found or "Retain", "threshold": "Retain", "cluster": "both"}
     for side, name, policy in not_retained:
         patch = Fix(to_copy=KUBECTL.line(context, side, "", "patch", f"pv/{name}", "-p", _RETAIN))
         return block(f"the reclaim policy of PV {name} on {CLUSTERS[side]} is {policy or 'not known: it does not exist'}", patch, **values)
@@ -103,7 +103,7 @@ def claim_is_bound(context: Context) -> CheckResult:
         phase = value_at(claim.object, "status.phase")
         if phase != "Bound" or value_at(claim.object, "spec.volumeName") != volume.volume or holder != claim.uid:
             wrong.append(f"{volume.claim}: {phase or 'does not exist'}, PV {volume.volume} is bound to {f'PVC uid {holder}' if holder else 'no PVC'}")
-    values = {"value": len(volumes) - len(wrong), "threshold": len(volumes), "cluster": "source"}
+    values: Marks = {"value": len(volumes) - len(wrong), "threshold": len(volumes), "cluster": "source"}
     if wrong:
         fixes = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "describe", "pvc")) for namespace in inventory.namespaces]
         return block("; ".join(wrong), fixes, **values)
@@ -124,7 +124,7 @@ def image_names_are_plain(context: Context) -> CheckResult:
     """The names of each volume's Ceph pool and image have no characters with a meaning for a shell."""
     images = inventory_of(context).images
     problems = [problem for volume in images if (problem := name_problem(volume))]
-    values: dict[str, Any] = {"value": len(problems), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(problems), "threshold": 0, "cluster": "source"}
     if problems:
         return block("; ".join(problems), **values)
     return ok(f"no special characters: {', '.join(volume.image for volume in images) or 'no image'}", **values)
@@ -149,7 +149,7 @@ def claim_name_is_free(context: Context) -> CheckResult:
         if persistent_volume is not None and not value_at(persistent_volume, MADE_BY_FIELD):
             taken.append(f"PersistentVolume {volume.volume} exists on Talos and was not created by this move")
         ours += persistent_volume is not None
-    values = {"value": len(taken), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(taken), "threshold": 0, "cluster": "target"}
     if taken:
         # The volume of a bound claim cannot be changed (facts/kubernetes#fields-that-cannot-change), so the claim has to be deleted. Only the
         # operator knows whether its data is still needed.
@@ -197,7 +197,7 @@ def same_ceph(context: Context) -> CheckResult:
     monitors = [_monitors(context, side) for side in ("source", "target")]
     if all(monitors) and not monitors[0] & monitors[1]:
         problems.append(f"the monitors differ: {', '.join(sorted(monitors[0]))} on K3s, {', '.join(sorted(monitors[1]))} on Talos")
-    values = {"value": len(problems), "threshold": 0, "monitors": sorted(monitors[0] & monitors[1]), "cluster": "both"}
+    values: Marks = {"value": len(problems), "threshold": 0, "cluster": "both"}
     if problems:
         return block("; ".join(problems), "both clusters must be able to use the same image; otherwise use another method for the app", **values)
     return ok(f"{', '.join(images)} has the same StorageClass, cluster id and pool on both clusters", **values)
@@ -247,7 +247,7 @@ def csi_secrets_are_there(context: Context) -> CheckResult:
     names = sorted({name for volume in inventory_of(context).reused for name in volume.csi_secrets})
     copied = carried_settings(context.tasks_ahead)
     missing = [name for name in names if (key := ObjectKey.parse(f"Secret/{name}")) not in copied and not context.exists(key.ref("target"))]
-    values = {"value": len(names) - len(missing), "threshold": len(names), "cluster": "target"}
+    values: Marks = {"value": len(names) - len(missing), "threshold": len(names), "cluster": "target"}
     if missing and _on_ceph(context) and (task := task_for_method(context.tasks_ahead, "seed-ceph-access")):
         return pending(task, f"not on Talos: {', '.join(missing)}")
     if missing:
@@ -270,7 +270,7 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
         fix = "only the app gets the copy of its directory, so stop these, or make them and the app one app in phases/apps.yaml"
         return block("; ".join(in_folders), fix, value=len(in_folders), threshold=0, cluster="source")
     other_users = [*_foreign_pods(context, reused), *(_other_volumes(context) if reused else ())]
-    values = {"value": len(other_users), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(other_users), "threshold": 0, "cluster": "both"}
     if other_users:
         places = product(context.sides, inventory.namespaces)
         fixes = [Fix(to_copy=KUBECTL.line(context, side, namespace, "get", "pods", "-o", "wide")) for side, namespace in places]

@@ -75,7 +75,7 @@ class ReservedVolume(Step):
         if change.after is None or change.compare(observed) != "after":
             return super().verify(change, context)
         if (phase := value_at(observed.object, "status.phase")) in ("Available", "Bound"):
-            return ok(phase, phase=phase)
+            return ok(phase)
         return not_yet(f"phase {phase}", watch=replace(change.ref, name=""), waits_for="the binder to see the PV")
 
 

@@ -97,7 +97,7 @@ def claims_fit_their_definitions(context: Context) -> CheckResult:
             results.append(warn(f"Flux will not update PVC {volume.namespace}/{volume.claim} on Talos: it differs from Git in {listed(fields)}"))
         results += _refusals(original, fields, "source", context, advised)
     worst = worst_of(results, ok("no conflict between a PVC's copy and its deployer was found"))
-    return worst.changed(values={**worst.values, "cluster": "both"})
+    return worst.having(cluster="both")
 
 
 @check(real_case=_CASE, sources="facts/kubernetes#fields-that-cannot-change, facts/flux#drift")
@@ -108,7 +108,7 @@ def gitops_keeps_the_claims(context: Context) -> CheckResult:
     volumes = dict.fromkeys(volume for app in filter(None, (own, *others)) for volume in _defined_volumes(app))
     advised: set[str] = set()
     results = (result for volume in volumes for result in _dangers(volume, context, advised))
-    return worst_of(results, ok("no reason was found for GitOps to replace a copied PVC")).changed(values={"cluster": "target"})
+    return worst_of(results, ok("no reason was found for GitOps to replace a copied PVC")).having(cluster="target")
 
 
 def _defined_volumes(inventory: AppInventory) -> list[Volume]:

@@ -10,11 +10,12 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_node_ready, is_ready
+from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, Details, Marks, not_yet, ok, unknown
+from portkey_migrate.core.model.shown_details import UsedNodes
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.systems.kube import kube_of
 
@@ -29,6 +30,11 @@ class NodesOfApp:
 
     names: set[str] = field(default_factory=set)
     reports: Mapping[str, Report] | None = None  # of all nodes, when the last Pod had ended
+
+
+@dataclass(frozen=True)
+class _PassedWithoutResponse(Details):
+    silent: bool
 
 
 @dataclass
@@ -112,14 +118,14 @@ def nodes_responded(context: Context, side: str) -> CheckResult:
     silent = [node for node in nodes if node not in off and (node not in now or now[node] == used.reports.get(node))]
     silent = [node for node in silent if not _serves_a_log(context, side, node)]
     renewals = ", ".join(f"{node} {now[node].renewed if node in now else 'no Lease'}" for node in nodes)
-    seen = {"value": renewals, "threshold": "reported since", "cluster": side}
+    seen: Marks = {"value": renewals, "threshold": "reported since", "cluster": side}
     if not silent:
         responded = ", ".join(node for node in nodes if node not in off)
         parts = [f"{responded} responded after the last Pod ended"] if responded else []
         parts += [f"{', '.join(off)} was switched off when it left K3s"] if off else []
-        return ok("; ".join(parts), nodes=nodes, **seen)
+        return ok("; ".join(parts), details=UsedNodes(nodes), **seen)
     why = f"{', '.join(silent)} has not responded since the last Pod ended"
-    return not_yet(why, watch=Ref(side, "Lease", LEASE_NAMESPACE, ""), waits_for="the node's next Lease", silent_nodes=silent, **seen)
+    return not_yet(why, watch=Ref(side, "Lease", LEASE_NAMESPACE, ""), waits_for="the node's next Lease", **seen)
 
 
 def has_only_copies(context: Context) -> bool:
@@ -131,8 +137,8 @@ def has_only_copies(context: Context) -> bool:
 def _nodes_of_stop(context: Context, side: str, existing: Collection[str]) -> list[str]:
     """For a rollback: the nodes of K3s on which the move has stopped an app with copied data, as far as they are left."""
     is_known = side == "source" and context.rolling_back and has_only_copies(context)
-    result = context.results.get("node-is-responsive") if is_known else None
-    return [node for node in result.values.get("nodes", ()) if node in existing] if result is not None else []
+    used = UsedNodes.of(context.results.get("node-is-responsive")) if is_known else None
+    return [node for node in used.nodes if node in existing] if used else []
 
 
 def _serves_a_log(context: Context, side: str, node: str) -> bool:
@@ -153,14 +159,14 @@ def _is_converted(context: Context, side: str, node: str) -> bool:
 
 def recorded_nodes(context: Context, side: str) -> list[str]:
     """The nodes that ran the app, as recorded by an earlier check of this move."""
-    known = context.results.get("writer-is-known" if side == "source" else "single-writer")
-    return [str(node) for node in known.values.get("nodes", ())] if known is not None else []
+    known = UsedNodes.of(context.results.get("writer-is-known" if side == "source" else "single-writer"))
+    return list(known.nodes) if known else []
 
 
 def writer_addresses(context: Context) -> dict[str, str]:
     """The Ceph client that had each image open, as recorded while the app ran. Ceph does not list a frozen client later."""
-    known = context.results.get("writer-is-known")
-    return dict(known.values.get("addresses") or {}) if known is not None else {}
+    known = UsedNodes.of(context.results.get("writer-is-known")) or UsedNodes()
+    return dict(known.addresses or {})
 
 
 def writers_are_blocked(context: Context) -> bool:
@@ -185,7 +191,9 @@ def allow_silent_node(context: Context, answer: CheckResult) -> CheckResult:
     ):
         return answer
     if writers_are_blocked(context):
-        return answer.changed(verdict="warn", message=f"{answer.message}; its access to Ceph is blocked", values={**answer.values, "silent": True})
+        return answer.changed(verdict="warn", message=f"{answer.message}; its access to Ceph is blocked").having(
+            details=_PassedWithoutResponse(silent=True)
+        )
     now, clock = reports(context, "source"), context.clock.monotonic()
     nodes = sorted(context.state(NodesOfApp, "source").names) or recorded_nodes(context, "source") or sorted(now)
     silence = context.state(_Silence)
@@ -194,9 +202,9 @@ def allow_silent_node(context: Context, answer: CheckResult) -> CheckResult:
     silence.reports = now
     left = SILENCE_LIMIT - (clock - silence.since)
     if left > 0:
-        return answer.changed(values={**answer.values, RETRY_AFTER: left})
+        return answer.having(retry_after=left)
     why = f"{answer.message}; {', '.join(nodes)} has not responded for {SILENCE_LIMIT:.0f} s, so its access to Ceph is blocked next"
-    return answer.changed(verdict="warn", message=why, values={**answer.values, "silent": True})
+    return answer.changed(verdict="warn", message=why).having(details=_PassedWithoutResponse(silent=True))
 
 
 def _writes_only_to_images(inventory: AppInventory) -> bool:
@@ -206,4 +214,4 @@ def _writes_only_to_images(inventory: AppInventory) -> bool:
 
 def node_was_silent(context: Context) -> bool:
     """Whether a check of this move passed without a response of the source's node."""
-    return any(answer.verdict == "warn" and answer.values.get("silent") for answer in context.results.values())
+    return any(answer.verdict == "warn" and _PassedWithoutResponse.of(answer) for answer in context.results.values())

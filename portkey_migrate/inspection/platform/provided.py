@@ -117,7 +117,7 @@ def task_for_pool(tasks: Sequence[Task]) -> str:
 
 def pending(task: str, what: str) -> CheckResult:
     """The result of a check that can be decided only after a task."""
-    return skip(f"waits for the task {task}: {what}", task=task)
+    return skip(f"waits for the task {task}: {what}")
 
 
 def counting_on_tasks(context: Context, methods: Sequence[str], result: CheckResult) -> CheckResult:

@@ -4,7 +4,7 @@ import json
 from typing import Any, Protocol, TypedDict, cast
 
 from portkey_migrate.core.cluster.conditions import condition_holds
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, is_owned, is_primary_pod
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
@@ -159,7 +159,7 @@ def follows(context: Context, replica: Ref) -> CheckResult:
     lag = max(sent["position"] - received["position"], 0)
     if not received["streams"] or lag > _SMALL_LAG:
         return _later(f"{replica.name} is {lag / 1e6:.0f} MB behind{'' if received['streams'] else ', and not connected'}", "the replica")
-    return ok(f"{replica.name} on {CLUSTERS[replica.system]} follows, {lag} bytes behind", lag=lag)
+    return ok(f"{replica.name} on {CLUSTERS[replica.system]} follows, {lag} bytes behind", value=lag)
 
 
 def is_complete(context: Context, replica: Ref) -> CheckResult:
@@ -197,7 +197,7 @@ def admits_clients(context: Context, cluster: Ref) -> CheckResult:
         return _later(error.what, "PostgreSQL to answer")
     if is_open:
         return ok(f"{cluster.name} admits clients")
-    return not_yet(f"{cluster.name} has not loaded its rules yet", None, "PostgreSQL to admit clients", **{RETRY_AFTER: 0.2})
+    return not_yet(f"{cluster.name} has not loaded its rules yet", None, "PostgreSQL to admit clients", retry_after=0.2)
 
 
 def seconds_to_shut_down(context: Context, replica: Ref) -> float:
@@ -224,4 +224,4 @@ def _sender_of(replica: Ref) -> Ref:
 
 
 def _later(why: str, waits_for: str) -> CheckResult:
-    return not_yet(why, None, waits_for, **{RETRY_AFTER: 1.0})
+    return not_yet(why, None, waits_for, retry_after=1.0)

@@ -2,11 +2,13 @@
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec
 from portkey_migrate.core.model import AppInventory, Fields, Member, Ref, value_at
+from portkey_migrate.core.model.results import Details
 from portkey_migrate.inspection.nodes.waiting import before_the_drain
 
 #: The imageID of an imported image has no repository, or one that containerd has made up.
@@ -44,14 +46,21 @@ def running_digests(context: Context, workload: Ref) -> dict[str, str]:
     return dict(found for pod in sorted(pods, key=lambda one: str(value_at(one, "metadata.creationTimestamp"))) for found in _digests(pod))
 
 
+@dataclass(frozen=True)
+class KnownImages(Details):
+    """The images of an app in one cluster, each by workload."""
+
+    digests: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # what `running_tags` has returned
+    nodes_with_images: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    operated_digests: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # of the Pods of operators, which are not pinned
+
+
 def _recorded_digests(context: Context, workload: Ref) -> Mapping[str, str] | None:
     """Image → the digest that ran, for a workload without a Pod. If everything moves at once, it is copied after it has stopped."""
-    recorded: Mapping[str, str] | None
-    if context.plan.moves_at_once and (before_the_stop := context.results.get("starts-need-no-registry")):
-        recorded = before_the_stop.values.get("digests", {}).get(f"{workload.kind}/{workload.namespace}/{workload.name}")
-    else:
-        recorded = before_the_drain(context).get("digests")
-    return recorded
+    if context.plan.moves_at_once and (before_the_stop := KnownImages.of(context.results.get("starts-need-no-registry"))):
+        return before_the_stop.digests.get(f"{workload.kind}/{workload.namespace}/{workload.name}")
+    recorded = before_the_drain(context)
+    return recorded.digests if recorded else None
 
 
 def running_tags(context: Context, workload: Ref) -> dict[str, str]:

@@ -9,7 +9,7 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import KURED_LOCK
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import NodeInventory, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, unknown
 from portkey_migrate.core.text import age, count
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import ETCD, REMOVE, is_being_removed, is_removed, is_voter
@@ -38,7 +38,7 @@ def k3s_keeps_quorum(context: Context) -> CheckResult:
     """Every member of K3s' etcd is Ready, votes and is not being rebooted by kured, so that a majority is left at each moment of the conversion."""
     members = _members(context)
     sick = _unhealthy(members)
-    values = {"value": len(members) - len(sick), "threshold": len(members), "cluster": "source"}
+    values: Marks = {"value": len(members) - len(sick), "threshold": len(members), "cluster": "source"}
     if sick:
         look = Fix(to_copy=KUBECTL.line(context, "source", "", "get", "nodes"))
         return block(f"these members of K3s' etcd are not Ready, or do not vote: {', '.join(sick)}", look, **values)
@@ -64,7 +64,7 @@ def k3s_member_is_removed(context: Context) -> CheckResult:
         return not_yet(f"{name} is still a member of K3s' etcd", _NODES, "K3s to remove the etcd member", cluster="source")
     others = {other: node for other, node in members.items() if other != name}
     sick = _unhealthy(others)
-    values = {"value": len(others) - len(sick), "threshold": len(others), "cluster": "source"}
+    values: Marks = {"value": len(others) - len(sick), "threshold": len(others), "cluster": "source"}
     if sick:
         return not_yet(f"these members of K3s' etcd do not vote: {', '.join(sick)}", _NODES, "the other etcd members to vote", **values)
     return ok(f"{name} is no longer a member; {count(len(others), 'member votes', 'members vote')}", **values)
@@ -110,7 +110,8 @@ def k3s_server_is_back(context: Context) -> CheckResult:
     """The machine is a Ready K3s node again, and its etcd member votes if it had one."""
     if context.machine is None:
         return unknown("the node is not known here", cluster="source")
-    name, values = context.machine.name, {"cluster": "source"}
+    name = context.machine.name
+    values: Marks = {"cluster": "source"}
     node = next((one for one in context.list("source", "Node") if ObjectMeta(one).name == name), None)
     if node is None or not is_node_ready(node):
         return not_yet(f"{name} is not {'a K3s node' if node is None else 'Ready'} yet", _NODES, "the node to be Ready", **values)
@@ -131,7 +132,7 @@ def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
     if not _members(context):
         return ok("K3s has no etcd. Its objects are exported before its last server is converted", cluster="source")
     copies = [one for one in context.list("hosts", "SnapshotCopy") if one["intact"]]
-    values: dict[str, Any] = {"threshold": "24 h", "cluster": "source"}
+    values: Marks = {"threshold": "24 h", "cluster": "source"}
     again = Fix(to_copy="migrate advance task k3s-etcd-snapshot")
     if not copies:
         return block("no snapshot of K3s' etcd is on this computer", again, value="none", **values)
@@ -145,7 +146,7 @@ def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
 def _has(context: Context, size: int) -> CheckResult:
     members = _members(context)
     sick = _unhealthy(members)
-    values = {"value": len(members) - len(sick), "threshold": size, "cluster": "source"}
+    values: Marks = {"value": len(members) - len(sick), "threshold": size, "cluster": "source"}
     if len(members) != size or sick:
         why = f"; not working: {', '.join(sick)}" if sick else ""
         look = Fix(to_copy=KUBECTL.line(context, "source", "", "get", "nodes"))

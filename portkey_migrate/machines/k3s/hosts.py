@@ -189,7 +189,7 @@ class K3sEtcdSnapshot(HostStep):
     def verify(self, change: Change, context: Context) -> CheckResult:
         found = context.get(change.ref).object
         watch = Ref(SYSTEM, self.object_kind, change.ref.namespace, "")
-        return ok(f"{found['file']}", file=found["file"]) if found else not_yet("the snapshot is not usable yet", watch, "the snapshot")
+        return ok(f"{found['file']}") if found else not_yet("the snapshot is not usable yet", watch, "the snapshot")
 
 
 class CopyK3sEtcdSnapshot(K3sEtcdSnapshot):
@@ -239,7 +239,7 @@ def k3s_service_can_be_controlled(context: Context, node: Node) -> CheckResult:
             f"set `server:` in {service.config_file} instead; K3s needs no restart",
             cluster="source",
         )
-    return ok(f"{service.unit} runs K3s, with its data in {service.data_dir}", cluster="source", unit=service.unit)
+    return ok(f"{service.unit} runs K3s, with its data in {service.data_dir}", cluster="source")
 
 
 @check(scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server", foresees=True)

@@ -1,7 +1,6 @@
 """Checks that Talos protects an app's data before its old volume on K3s is erased, by a conversion or at the end of the migration."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
@@ -9,7 +8,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.model import AppInventory, Node, NodeInventory, value_at
 from portkey_migrate.core.model.kept_files import kept_on_k3s
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, OWNER_CAN_MEND, CheckResult, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, ok, skip, warn, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.backup_tools.on_talos import BackupsOnTalos, MovedVolume, volumes_of
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL
@@ -39,9 +38,9 @@ def talos_has_the_backups(context: Context) -> CheckResult:
         single = sorted({volume.app for volume in volumes if not backups.is_current(volume)})
         if single and context.node is not None:  # `migrate finish` has a warning of its own
             what = f"Without the disk of {context.node.name}, the data of {listed(single, len(single))} exists only on Talos"
-            results += [ok(_PASSED, **{FOR_THE_QUESTION: f"{what}, where no backup by {ANY_TOOL} was found."})]
+            results += [ok(_PASSED, for_the_question=f"{what}, where no backup by {ANY_TOOL} was found.")]
     result = worst_of(results, skip("no old volume of an app is erased"))
-    return result.changed(values={**result.values, "cluster": "target"})
+    return result.having(cluster="target")
 
 
 def _moved_apps(context: Context) -> Iterator[tuple[str, AppInventory]]:
@@ -87,7 +86,7 @@ def _kept_files(context: Context) -> Iterator[CheckResult]:
     places = machine_data(context).machines_by_claim() if kept else {}
     if erased := sorted(claim for claim in kept if node.name in places.get(claim, ())):
         what = f"The files that a rollback has kept in PVC {listed(erased, len(erased))} on K3s are erased with {node.name}, and have no other copy."
-        yield ok(_PASSED, **{FOR_THE_QUESTION: what})
+        yield ok(_PASSED, for_the_question=what)
 
 
 @check(
@@ -114,14 +113,14 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
     backups = BackupsOnTalos(context) if degraded and moved else None
     owners = {claim: volume for volume in moved for claim in backups.claims_on_talos(volume)} if backups else {}
     named = sorted(claim for claim in degraded if ends_k3s or claim in owners)
-    values: dict[str, Any] = {"value": len(named), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(named), "threshold": 0, "cluster": "target"}
     if not named:
         return ok("each Longhorn volume on Talos has healthy replicas on two nodes", **values)
     wait = "back them up, or wait for the rebuild. A detached volume needs Longhorn's setting offline-replica-rebuilding. On Talos:"
     fix: Fixes = [wait, show_replicas(context, "target")] if replicas is not None else ["allow `migrate` to list replicas.longhorn.io on Talos"]
     what = "Longhorn on Talos is not known to have a second healthy replica of {}"
     statement = f"{what.format(listed(named, _SHOWN))}, so one failed disk can lose this data."
-    results = [warn(what.format(listed(named, _SHOWN)), fix, **values, **{FOR_THE_QUESTION: statement})]
+    results = [warn(what.format(listed(named, _SHOWN)), fix, **values, for_the_question=statement)]
     for claim in named:
         if backups and claim in owners and not backups.is_current(owners[claim]) and _gets_a_second_replica(context, volumes[claim]):
             results += [report(context, "longhorn-replica", [claim], what.format(claim), fix, subject=f"app/{owners[claim].app}", **values)]
@@ -142,7 +141,7 @@ def other_copies_still_exist(context: Context) -> CheckResult:
         return skip("K3s has stopped, and cannot say what this disk holds")
     results = [last_replicas(context, node.name), talos_has_the_backups(context), longhorn_volumes_are_redundant(context)]
     result = worst_of((found for found in results if not found.passes), ok("the other copies of this disk's data still exist"))
-    return result if result.passes else result.changed(values={**result.values, OWNER_CAN_MEND: True})
+    return result if result.passes else result.having(owner_can_mend=True)
 
 
 def _is_of_longhorn(volume: Object) -> bool:

@@ -4,7 +4,6 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from typing import Any
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -14,7 +13,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, unknown, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.discovery import list_mounts
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object
@@ -107,7 +106,7 @@ def last_replicas(context: Context, machine: str) -> CheckResult:
 
 
 def _with_note(result: CheckResult, note: str) -> CheckResult:
-    return result.changed(values={**result.values, FOR_THE_QUESTION: f"{result.values.get(FOR_THE_QUESTION, '')} {note}".lstrip()})
+    return result.having(for_the_question=f"{result.for_the_question} {note}".lstrip())
 
 
 def _with_replicas(context: Context, passed: CheckResult, elsewhere: Mapping[Data, frozenset[str]], machine: str) -> CheckResult:
@@ -197,7 +196,7 @@ def _judge(context: Context, found: Sequence[Data], machines: Collection[str], a
     named = set(_left_behind(context.plan, apps))
     uncopied = [data for data in found if not any(was_copied(data, inventory) for inventory in apps.values())]
     lost = [data for data in uncopied if (data.key, data.name) not in named]
-    values: dict[str, Any] = {"value": len(lost), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(lost), "threshold": 0, "cluster": "source"}
     if lost:
         holders = ", ".join(sorted({machine for data in lost for machine in data.machines if machine in machines}))
         what = "; ".join(sorted({data.what for data in lost}))
@@ -207,9 +206,7 @@ def _judge(context: Context, found: Sequence[Data], machines: Collection[str], a
     if not uncopied:
         return ok(f"no data was found that is only on {names}", **values)
     left = ", ".join(sorted({f"PVC {data.name}" if data.key == CLAIMS else data.what for data in uncopied}))
-    return ok(
-        f"the plan leaves behind: {left}", **values, **{FOR_THE_QUESTION: f"This data is left behind, and `migrate` has no copy of it: {left}."}
-    )
+    return ok(f"the plan leaves behind: {left}", **values, for_the_question=f"This data is left behind, and `migrate` has no copy of it: {left}.")
 
 
 def was_copied(data: Data, inventory: Inventory | None) -> bool:
@@ -257,5 +254,5 @@ def everything_has_moved(context: Context) -> CheckResult:
     folders = (folder for app in context.plan.apps.values() for folder in app.leave_behind)
     given_up = sorted({*folders, *(name for names in context.plan.leave_behind.values() for name in names)})
     named = f"The K3s disks may hold the only copy of what the plan leaves behind: {listed(given_up, _SHOWN)}."
-    values = {"value": 0, "threshold": 0, "cluster": "source", **({FOR_THE_QUESTION: named} if given_up else {})}
+    values: Marks = {"value": 0, "threshold": 0, "cluster": "source", "for_the_question": named if given_up else ""}
     return ok("all apps and nodes of the plan have moved", **values)

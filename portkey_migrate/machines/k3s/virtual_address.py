@@ -1,7 +1,7 @@
 """Gives Talos the virtual address that the API server of K3s had (facts/talos#a-second-virtual-address)."""
 
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Change, Ref, value_at
 from portkey_migrate.core.model.answers import CLOSED
@@ -31,7 +31,7 @@ class TakeOverK3sAddress(TalosStep):
         """Talos restarts the API server of a machine whose certificates have changed, and the next machine has to wait for that."""
         result = super().verify(change, context)
         if result.passes and (problem := self._problem_of_api_server(context)):
-            return not_yet(f"the API server at {self.machine}: {problem}", None, "the API server to restart", **{RETRY_AFTER: 2.0}).normal_for(60)
+            return not_yet(f"the API server at {self.machine}: {problem}", None, "the API server to restart", retry_after=2.0).normal_for(60)
         return result
 
     def _problem_of_api_server(self, context: Context) -> str:
@@ -96,5 +96,5 @@ def talos_answers_at_k3s_address(context: Context) -> CheckResult:
     if not (address := taken_over_address(context.plan)):
         return skip(_NOT_ASKED)
     if problem := kube_of(context, "target").problem_at(address):
-        return not_yet(f"{address}: {problem}", None, "the API server to answer", cluster="target", **{RETRY_AFTER: 1.0}).normal_for(60)
+        return not_yet(f"{address}: {problem}", None, "the API server to answer", cluster="target", retry_after=1.0).normal_for(60)
     return ok(f"Talos answers at {address}", cluster="target")

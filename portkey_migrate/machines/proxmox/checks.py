@@ -1,14 +1,13 @@
 """What Proxmox must have and allow before the machines under the nodes are converted."""
 
 from collections.abc import Iterable, Mapping
-from typing import Any
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, is_kured
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, unknown
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.inspection.nodes.k3s_servers import machine_of
@@ -32,7 +31,7 @@ def vm_is_the_machine(context: Context) -> CheckResult:
     vm = proxmox_of(context).vm(node.vm)
     found = context.get(Ref("source", "Node", "", node.name)).object
     uuid = str(value_at(found, "status.nodeInfo.systemUUID") or "").lower()
-    values = {"value": uuid or "unknown", "threshold": vm.get("uuid", "unknown"), "cluster": "proxmox"}
+    values: Marks = {"value": uuid or "unknown", "threshold": vm.get("uuid", "unknown"), "cluster": "proxmox"}
     if not vm:
         return block(f"Proxmox has no VM {node.vm}", "correct `vm:` in phases/migration.yaml, or give the token VM.Audit on /vms", **values)
     if not uuid or not vm["uuid"]:
@@ -54,7 +53,7 @@ def vm_id_is_free(context: Context) -> CheckResult:
     if node.new is None or not node.vm:
         return ok("no VM is created", cluster="proxmox")
     other = proxmox_of(context).vms().get(str(node.vm))
-    values = {"value": other["name"] if other else "none", "threshold": "none", "cluster": "proxmox"}
+    values: Marks = {"value": other["name"] if other else "none", "threshold": "none", "cluster": "proxmox"}
     if other:
         return block(f"VM {node.vm} already exists: {other['name']} on {other['node']}", "choose another `vm:` in phases/migration.yaml", **values)
     return ok(f"no VM has the id {node.vm}", **values)
@@ -83,7 +82,7 @@ def proxmox_has_room(context: Context) -> CheckResult:
         return ok("the machine is not a Proxmox VM", cluster="proxmox")
     storage, needed = node.machine.storage, node.machine.disk * GIB
     space = proxmox_of(context).free_storage(host, storage)
-    values: dict[str, Any] = {"value": f"{(space or 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
+    values: Marks = {"value": f"{(space or 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
     if space is None:
         return block(f"{host} has no storage {storage}", Fix("set in phases/migration.yaml", "target: {machines: {storage: …}}"), **values)
     if space < needed:
@@ -108,7 +107,7 @@ def talos_iso_exists(context: Context) -> CheckResult:
     if not host:
         return ok("the machine is not a Proxmox VM", cluster="proxmox")
     iso = node.machine.iso
-    values = {"value": iso or "none", "threshold": "an ISO", "cluster": "proxmox"}
+    values: Marks = {"value": iso or "none", "threshold": "an ISO", "cluster": "proxmox"}
     if not iso:
         return block("the plan names no Talos ISO", Fix("set in phases/migration.yaml", "target: {machines: {iso: …}}"), **values)
     if not proxmox_of(context).has_iso(host, iso):
@@ -140,7 +139,7 @@ def reboots_are_paused(context: Context) -> CheckResult:
                 name = timer["metadata"]["name"]
                 active.append(f"{name} on {node}")
                 fixes.append(Fix(to_copy=shell_line(hosts_of(context).command(machine, f"systemctl disable --now {name}"))))
-    values = {"value": len(active), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(active), "threshold": 0, "cluster": "source"}
     if active:
         return block(f"these can reboot a node during the conversion: {', '.join(active)}", fixes, **values)
     return ok(f"no node reboots by itself ({len(nodes)} checked)", **values)

@@ -1,6 +1,6 @@
 """The steps that restore the VMs of K3s from their snapshots (facts/proxmox#rollbacks). They have no undo."""
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
@@ -85,4 +85,4 @@ def _renewals(context: Context, _step: str) -> dict[str, str | None]:
 
 
 def _waiting(message: str, waits_for: str) -> CheckResult:
-    return not_yet(message, waits_for=waits_for).changed(values={RETRY_AFTER: _LOOK_AGAIN})
+    return not_yet(message, waits_for=waits_for, retry_after=_LOOK_AGAIN)

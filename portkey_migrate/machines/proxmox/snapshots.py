@@ -4,7 +4,6 @@ The nodes' own disks can be restored from them, but not the data of apps in Ceph
 """
 
 from datetime import UTC, datetime, timedelta
-from typing import Any
 
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
@@ -14,7 +13,8 @@ from portkey_migrate.core.errors import Blocked, Usage
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.shown_details import OldestSnapshot
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
@@ -83,16 +83,16 @@ def _task_result(change: Change, context: Context) -> CheckResult:
     watch, ends = Ref(SYSTEM, KIND, vm, ""), "Proxmox to finish its task"
     task = proxmox_of(context).task(vm, name=name)
     if task and task["status"] != "stopped":
-        return not_yet(f"the Proxmox task is running ({task['upid'].split(':')[5]})", watch=watch, waits_for=ends, vm=vm)
+        return not_yet(f"the Proxmox task is running ({task['upid'].split(':')[5]})", watch=watch, waits_for=ends)
     exit_status = str(task.get("exitstatus", "")) if task else ""
     observed = context.get(change.ref)
     exists = observed.object is not None and not observed.object.get("snapstate")
     deleted = observed.object is None or change.replaced(observed)
     if deleted if change.after is None else exists:
-        return ok(f"VM {vm}: snapshot {name} {'is deleted' if change.after is None else 'exists'}", vm=vm, exitstatus=exit_status)
+        return ok(f"VM {vm}: snapshot {name} {'is deleted' if change.after is None else 'exists'}")
     if exit_status and not is_success(exit_status) and not any(own in exit_status for own in _OWN_REQUEST_ERRORS):
-        return block(f"VM {vm}: {exit_status}", Fix(to_copy=f"qm listsnapshot {shell_word(vm)}"), vm=vm, exitstatus=exit_status)
-    return not_yet(f"VM {vm}: snapshot {name} {'still exists' if change.after is None else 'does not exist yet'}", watch=watch, waits_for=ends, vm=vm)
+        return block(f"VM {vm}: {exit_status}", Fix(to_copy=f"qm listsnapshot {shell_word(vm)}"))
+    return not_yet(f"VM {vm}: snapshot {name} {'still exists' if change.after is None else 'does not exist yet'}", watch=watch, waits_for=ends)
 
 
 # ---- checks ----
@@ -118,7 +118,7 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
             times = [datetime.fromtimestamp(int(snapshot["snaptime"]), tz=UTC) for snapshot in complete if own_snapshots([snapshot["name"]])]
             out[name] = max(times, default=None)
     if not out:
-        values = {"value": 0, "threshold": len(context.plan.vms), "cluster": "proxmox"}
+        values: Marks = {"value": 0, "threshold": len(context.plan.vms), "cluster": "proxmox"}
         return unknown("Proxmox shows none of the plan's VMs", "give the token VM.Audit on /vms", **values)
     return out
 
@@ -139,9 +139,9 @@ def vm_snapshot_exists(context: Context) -> CheckResult:
     if isinstance(newest, CheckResult):
         return newest
     missing = [name for name, made in newest.items() if made is None]
-    values: dict[str, Any] = {"value": len(newest) - len(missing), "threshold": len(newest), "cluster": "proxmox"}
+    values: Marks = {"value": len(newest) - len(missing), "threshold": len(newest), "cluster": "proxmox"}
     oldest = min((made for made in newest.values() if made is not None), default=None)
-    values["oldest"] = oldest.isoformat() if oldest else None  # as text for `-o json`; screens compute the current age from it
+    values["details"] = OldestSnapshot(oldest.isoformat() if oldest else None)
     if possible := [name for name in missing if proxmox_of(context).can_snapshot(context.plan.vms[name])]:
         return block(f"no snapshot by `migrate` of {', '.join(_named(context, name) for name in possible)}", _AGAIN, **values)
     if missing:
@@ -159,11 +159,11 @@ def vm_snapshot_is_fresh(context: Context) -> CheckResult:
         return newest
     ages = {_named(context, name): context.now() - made for name, made in newest.items() if made is not None}
     old = [f"{vm} {_hours(age)}" for vm, age in ages.items() if age > LIMIT]
-    values = {"value": _hours(max(ages.values(), default=timedelta())), "threshold": _hours(LIMIT), "cluster": "proxmox"}
+    values: Marks = {"value": _hours(max(ages.values(), default=timedelta())), "threshold": _hours(LIMIT), "cluster": "proxmox"}
     if old:
         return block(f"the snapshot is too old: {', '.join(old)} (limit {_hours(LIMIT)})", _AGAIN, **values)
     if not ages:  # without snapshots, there is no age to report
-        return ok("there is no snapshot; the check vm-snapshot-exists reports that", **{**values, "value": "none"})
+        return ok("there is no snapshot; the check vm-snapshot-exists reports that", **values).having(value="none")
     return ok(f"the oldest snapshot is {values['value']} old (limit {_hours(LIMIT)})", **values)
 
 
@@ -184,7 +184,7 @@ def only_own_snapshots_hold_k3s_disks(context: Context) -> CheckResult:
         for name in sorted(set(names) - set(own_snapshots(names))):
             foreign.append(f"{name} of {node.name}")
             fixes.append(Fix(to_copy=shell_line(["qm", "delsnapshot", str(node.vm), name])))
-    values: dict[str, Any] = {"value": len(foreign), "threshold": 0, "cluster": "proxmox"}
+    values: Marks = {"value": len(foreign), "threshold": 0, "cluster": "proxmox"}
     if foreign:
         return block(f"these snapshots use the disks: {', '.join(foreign)}", fixes, **values)
     return ok("no other snapshot uses the disks", **values)

@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, MachineSettings, Node, NodeInventory, Observation, Ref, split_path, value_at
-from portkey_migrate.core.model.results import LEFTOVER, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.machines.own_node import own_machine
@@ -53,14 +53,14 @@ class VmStep(Step):
         watch, ends = Ref(SYSTEM, change.ref.kind, "", ""), "Proxmox to finish its task"
         task = proxmox_of(context).task(self.vm)
         if task and task["status"] != "stopped":
-            return not_yet(f"VM {self.vm}: the Proxmox task is running", watch=watch, waits_for=ends, vm=self.vm)
+            return not_yet(f"VM {self.vm}: the Proxmox task is running", watch=watch, waits_for=ends)
         observed = self.observe(change.ref, context, attempted=True)
         if change.compare(observed) == "after":
-            return ok(f"VM {self.vm} {self.outcome}", vm=self.vm)
+            return ok(f"VM {self.vm} {self.outcome}")
         error = str(task.get("exitstatus", "")) if task else ""
         if error and not is_success(error) and not any(own in error for own in _OWN_REQUEST_ERRORS):
-            return block(f"VM {self.vm}: {error}", Fix(to_copy=f"qm config {shell_word(self.vm)}"), vm=self.vm, exitstatus=error)
-        return not_yet(f"VM {self.vm} has not been changed yet", watch=watch, waits_for=ends, vm=self.vm)
+            return block(f"VM {self.vm}: {error}", Fix(to_copy=f"qm config {shell_word(self.vm)}"))
+        return not_yet(f"VM {self.vm} has not been changed yet", watch=watch, waits_for=ends)
 
 
 # ---- power ----
@@ -145,7 +145,7 @@ class AttachNewDisk(VmStep):
             return result
         why = change.sent_only.get(KEPT_BECAUSE) or "a snapshot of the VM uses it"
         delete = Fix(to_copy=shell_line(["qm", "set", str(self.vm), "--delete", key]))
-        return warn(f"{volume} stays as {key} of VM {self.vm}: {why}", delete, **{LEFTOVER: volume})
+        return warn(f"{volume} stays as {key} of VM {self.vm}: {why}", delete, leftover=volume)
 
 
 def _reason_to_keep(context: Context) -> str:

@@ -13,7 +13,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Node, Plan
 from portkey_migrate.core.model.boards import BOARDS, CARD, board_of
 from portkey_migrate.core.model.hardware import Disk, Hardware
-from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, ON_MACHINE, OWNER_CAN_MEND, CheckResult, block, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, warn
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed, shell_line
@@ -118,7 +118,7 @@ def card_to_prepare(node: Node, plan: Plan, hardware: Hardware) -> CheckResult:
     if medium_of(node) == CARD and any(disk.has_k3s and "mmcblk" not in disk.name for disk in hardware.disks):
         statement += f" K3s is on another kind of disk, from which this board may not boot Talos: see {_PAGE}."
         fix.append(Fix(f"Talos may not boot from an SSD as K3s does. For a smaller card, set the node's `disk` to its size in GB: {_PAGE}"))
-    values = {ON_MACHINE: node.name, FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True}
+    values: Marks = {"on_machine": node.name, "for_the_question": statement, "about_the_drain": True}
     return warn(f"have {card} with Talos ready", fix, **values)
 
 
@@ -133,7 +133,7 @@ def compare_release(node: Node, plan: Plan, running: Release) -> CheckResult:
         why = f"the card of {node.name} has the schematic {running.schematic[:12] or 'none'}, and the plan has {wanted.schematic[:12]}"
     else:
         return ok(f"the card has Talos {wanted.version} with the plan's schematic", cluster="talos")
-    return block(why, [*how_to_write(node, wanted), f"boot {node.name} from it"], cluster="talos", **{OWNER_CAN_MEND: True})
+    return block(why, [*how_to_write(node, wanted), f"boot {node.name} from it"], cluster="talos", owner_can_mend=True)
 
 
 def new_card(node: Node, old: Hardware, disks: Sequence[Disk], system_disk: str) -> Disk:

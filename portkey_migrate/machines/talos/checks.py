@@ -2,16 +2,15 @@
 
 from collections.abc import Iterator, Sequence
 from functools import partial, wraps
-from typing import Any
 
 from portkey_migrate.core.checks import CheckFunction, check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
+from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Node, Ref, value_at
 from portkey_migrate.core.model.hardware import Disk
-from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.model.talos_settings import fails_with_uefi, host_name, plan_problems
 from portkey_migrate.core.model.versions import PROPOSED_TALOS, minor
@@ -95,7 +94,7 @@ def talosctl_has_the_machines_version(context: Context) -> CheckResult:
         found = talos_of(context).version()
     except Usage as error:  # it is not installed or does not run, which is reported like a failed check
         return block(error.what, [Fix(to_copy=line) for line in download(wanted)], value="", threshold=wanted, cluster="talos")
-    values = {"value": found, "threshold": wanted, "cluster": "talos"}
+    values: Marks = {"value": found, "threshold": wanted, "cluster": "talos"}
     if minor(found) != minor(wanted):
         why = f"talosctl is {found or 'of an unknown version'}, and the nodes get Talos {wanted}"
         return block(why, [Fix(to_copy=line) for line in download(wanted)], **values)
@@ -113,7 +112,7 @@ def talos_secrets_are_backed_up(context: Context) -> CheckResult:
     secrets = talos_of(context).secrets()
     if not (secrets["exists"] and secrets["copy"]):
         return skip("the settings name no `backup` directory" if secrets["exists"] else "the new cluster has no secrets yet", cluster="talos")
-    values = {"value": 1 + secrets["copied"], "threshold": 2, "cluster": "talos"}
+    values: Marks = {"value": 1 + secrets["copied"], "threshold": 2, "cluster": "talos"}
     if secrets["copied"]:
         return ok(f"{secrets['copy']} has the same content", **values)
     return warn(f"{secrets['copy']} is missing or outdated", Fix(to_copy=private_copy_command(secrets["file"], secrets["copy"])), **values)
@@ -134,7 +133,7 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
         return block(f"Talos would register {shortened.name} as {host_name(shortened)}", fix, value=1, threshold=0, cluster="talos")
     results = {node.name: talos_of(context).refusal_of(_setup(context, node)) for node in nodes}
     invalid = {name: reason for name, reason in results.items() if reason}
-    values = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
+    values: Marks = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
     if invalid:
         why = "; ".join(f"{name}: {reason}" for name, reason in invalid.items())
         fix = "correct the node or its patches in phases/migration.yaml (docs/guides/convert-a-node.md#which-talos-version-you-get)"
@@ -167,7 +166,7 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     name, address = _machine(context)
     wanted = mac_of(context, context.node)
     machine = talos_of(context).machine(address)
-    values = {"value": machine["stage"], "threshold": "maintenance", "address": address, "cluster": "talos"}
+    values: Marks = {"value": machine["stage"], "threshold": "maintenance", "cluster": "talos"}
     if machine["configured"]:
         fix = Fix(to_copy=talosctl_line(context, address, "get", "machinestatus"))
         return block(f"{name} ({address}) already has a configuration", fix, **values)
@@ -178,7 +177,7 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     if not wanted:
         return unknown(f"the MAC address of {name} is not known", Fix("add it to the node in phases/migration.yaml", "mac: ADDRESS"), **values)
     result = _compare_macs(context, context.node, wanted, macs)
-    return result.changed(values={**result.values, **values})
+    return result.having(**values)
 
 
 def _compare_macs(context: Context, node: Node, wanted: str, macs: Sequence[str]) -> CheckResult:
@@ -186,7 +185,7 @@ def _compare_macs(context: Context, node: Node, wanted: str, macs: Sequence[str]
     address = address_of(context, node)
     card = network.main_card(hardware_of(context, node), address)
     replaced = card.mac if card is not None and card.mac != wanted and not node.vm else ""
-    waits: dict[str, Any] = {OWNER_CAN_MEND: True} if node.board or replaced else {}
+    waits: Marks = {"owner_can_mend": True} if node.board or replaced else {}
     set_mac = f"set for {node.name} in phases/migration.yaml"
     if replaced and replaced in macs and not (node.config and wanted in macs):
         why = f"{node.name} still has the network interface {replaced}, which had its IP address on K3s, and the plan names {wanted}"
@@ -210,13 +209,13 @@ def install_disk_is_known(context: Context) -> CheckResult:
     if context.node is None:
         return unknown("only a node has a machine", cluster="talos")
     node = context.node
-    waits: dict[str, Any] = {"cluster": "talos", OWNER_CAN_MEND: True}
+    waits: Marks = {"cluster": "talos", "owner_can_mend": True}
     if is_edited(context.plan, node) or outdated_disk(context, node) or install_disk.has_changed(hardware_of(context, node), node, context.plan.home):
         return block(f"the plan for {node.name} has changed since this installation began", _USES_THE_PLAN, **waits)
     try:
         disks, name = disks_to_erase(context, node)
     except Blocked as error:
-        return block(error.what, error.advice, **(waits if node.board else {"cluster": "talos"}))
+        return block(error.what, error.advice, cluster="talos", owner_can_mend=bool(node.board))
     if outdated := _outdated_value(context, node, disks[0]):
         return block(f"the recorded configuration names {outdated}", _USES_THE_PLAN, **waits)
     if node.board:
@@ -248,13 +247,13 @@ def talos_runs_from_its_disk(context: Context) -> CheckResult:
     if context.node is not None and waits_for_bootstrap(context, context.node):
         return skip(f"{name} is a worker, which may not answer before the bootstrap; it is checked when it joins", cluster="talos")
     machine = talos_of(context).machine(address)
-    values = {"value": machine["stage"], "threshold": " or ".join(_STARTED), "address": address, "cluster": "talos"}
+    values: Marks = {"value": machine["stage"], "threshold": " or ".join(_STARTED), "cluster": "talos"}
     if not machine["configured"] or machine["stage"] not in _STARTED:
         return not_yet(f"{name} {state_of(machine)}", watch=MACHINES, waits_for="Talos to be installed", **values)
     disk = talos_of(context).system_disk(address)
     if not disk:
         return not_yet(f"{name} still runs from the ISO", watch=MACHINES, waits_for="Talos to boot from its disk", **values)
-    return ok(f"{name} runs Talos from its disk, which Talos calls {disk}", disk=disk, **values)
+    return ok(f"{name} runs Talos from its disk, which Talos calls {disk}", **values)
 
 
 @check(scenario="target-node-not-ready", reads=("target", "talos"), timeout=_INSTALL, sources="facts/talos#joining")
@@ -267,7 +266,7 @@ def node_has_joined(context: Context) -> CheckResult:
         why = f"etcd on {name} has failed, and tries again only after a restart of the machine: {etcd['event']}"
         return block(why, [Fix(to_copy=talosctl_line(context, address, "reboot")), Fix(to_copy="migrate advance")], cluster="talos")
     node = next((one for one in context.list("target", "Node") if one["metadata"]["name"] == name), None)
-    values: dict[str, Any] = {"value": "missing" if node is None else "Ready" if is_node_ready(node) else "NotReady", "threshold": "Ready"}
+    values: Marks = {"value": "missing" if node is None else "Ready" if is_node_ready(node) else "NotReady", "threshold": "Ready"}
     values["cluster"] = "target"
     if node is None or not is_node_ready(node):
         watch = Ref("target", "Node", "", "")
@@ -313,7 +312,7 @@ def talos_is_not_bootstrapped(context: Context) -> CheckResult:
     """No Talos control plane has etcd data. A second bootstrap would create a second cluster."""
     installed = control_planes(context)
     with_data = [one.name for one in installed if context.get(one).object is not None]
-    values = {"value": len(with_data), "threshold": 0, "cluster": "talos"}
+    values: Marks = {"value": len(with_data), "threshold": 0, "cluster": "talos"}
     if with_data:
         return block(f"etcd was already bootstrapped: {', '.join(with_data)} has data", Fix(to_copy="migrate history task bootstrap-etcd"), **values)
     return ok(f"no etcd data on {', '.join(one.name for one in installed) or 'any machine'}", **values)
@@ -328,7 +327,7 @@ def talos_is_bootstrapped(context: Context) -> CheckResult:
     first = first_control_plane(context)
     members = talos_of(context).members(first.namespace)
     full = [one["name"] for one in members if not one["learner"]]
-    values = {"value": len(full), "threshold": 1, "cluster": "talos"}
+    values: Marks = {"value": len(full), "threshold": 1, "cluster": "talos"}
     if not full:
         return not_yet(f"etcd on {first.name} has no member yet", watch=MACHINES, waits_for="etcd to start", **values)
     return ok(f"members of etcd: {', '.join(full)}", **values)
@@ -358,7 +357,7 @@ def target_is_unused(context: Context) -> CheckResult:
             raise
         nodes = {name for name in plan.nodes if context.migration.reached(f"node/{name}", "joined")}
     others = sorted(nodes - kept) if kept else sorted(nodes)[1:]
-    values = {"value": len(apps) + len(others), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(apps) + len(others), "threshold": 0, "cluster": "target"}
     if apps or others:
         fix = Fix(to_copy=f"migrate rollback app {apps[0]} --to planned" if apps else f"migrate rollback node {others[0]}")
         return block(f"these are on the new cluster: {', '.join([*apps, *others])}", fix, **values)
@@ -380,7 +379,7 @@ def talos_nodes_are_ready(context: Context) -> CheckResult:
     """Every node of the new cluster is Ready, and it has at least one."""
     nodes = context.list("target", "Node")
     down = sorted(one["metadata"]["name"] for one in nodes if not is_node_ready(one))
-    values = {"value": len(nodes) - len(down), "threshold": len(nodes) or 1, "cluster": "target"}
+    values: Marks = {"value": len(nodes) - len(down), "threshold": len(nodes) or 1, "cluster": "target"}
     if down or not nodes:
         fix = Fix(to_copy=KUBECTL.line(context, "target", "", "get", "nodes"))
         return block(f"not Ready: {', '.join(down)}" if nodes else "the new cluster has no node", fix, **values)
@@ -394,7 +393,7 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
         return ok("the new cluster does not exist yet", cluster="target")
     nodes = control_plane_nodes(context)
     refusing = sorted(one["metadata"]["name"] for one in nodes if any(taint["key"] == CONTROL_PLANE_LABEL for taint in one["spec"].get("taints", ())))
-    values: dict[str, Any] = {"value": len(nodes) - len(refusing), "threshold": len(nodes), "cluster": "target"}
+    values: Marks = {"value": len(nodes) - len(refusing), "threshold": len(nodes), "cluster": "target"}
     if not refusing:
         return ok(f"{count(len(nodes), 'control plane accepts', 'control planes accept')} Pods", **values)
     if all(name in context.plan.nodes and context.plan.nodes[name].config for name in refusing):
@@ -434,7 +433,7 @@ def talos_etcd_is_healthy(context: Context) -> CheckResult:
     members, answering = _etcd(context)
     names = {*members, *control_plane_addresses(context)}
     sick = sorted(name for name in names if members.get(name, True) or name not in answering)
-    values: dict[str, Any] = {"value": len(names) - len(sick), "threshold": len(names), "cluster": "talos"}
+    values: Marks = {"value": len(names) - len(sick), "threshold": len(names), "cluster": "talos"}
     if sick or not names:
         fix = _list_members(context, answering)
         return block(f"these Talos control planes are not working members of its etcd: {', '.join(sick) or 'all'}", fix, **values)
@@ -446,7 +445,7 @@ def talos_etcd_has_3_of_3(context: Context) -> CheckResult:
     """Talos' etcd has three full members, and all of them answer. Then it survives the loss of one."""
     members, answering = _etcd(context)
     missing = sorted(name for name, learner in members.items() if learner or name not in answering)
-    values = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
+    values: Marks = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
     if len(members) != _ETCD_SIZE or missing:
         why = f"; not working: {', '.join(missing)}" if missing else ""
         fix = _list_members(context, answering)
@@ -468,14 +467,14 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
         if apps and not (context.machine is not None and context.machine.is_last_server):
             fix = Fix("if Talos will not answer again", f"migrate rollback app {apps[0]} --talos-is-off")
             result = not_yet(f"{error.what}, and these apps are there: {', '.join(apps)}", waits_for="etcd to elect a leader")
-            return result.changed(fix=fix, values={RETRY_AFTER: 2.0, "cluster": "talos"})
+            return result.changed(fix=fix).having(retry_after=2.0, cluster="talos")
         return warn(f"{error.what}: it is not known whether its etcd works without {name}", cluster="talos")
     others = [one for one, learner in members.items() if one != name and not learner]
     working = [one for one in others if one in answering]
     needed = len(others) // 2 + 1
-    values: dict[str, Any] = {"value": len(working), "threshold": needed, "cluster": "talos"}
+    values: Marks = {"value": len(working), "threshold": needed, "cluster": "talos"}
     if not others:  # it is the last one, or none answers
-        return _ends_cluster(context, name).changed(values=values)
+        return _ends_cluster(context, name).having(**values)
     if len(working) < needed:
         silent = ", ".join(sorted({*others} - {*working}))
         return block(f"without {name}, Talos' etcd loses its quorum: {silent} does not answer", _list_members(context, answering), **values)
@@ -517,7 +516,7 @@ def addresses_have_one_owner(context: Context) -> CheckResult:
     converted = [node for node in context.plan.nodes.values() if node.new is None and context.migration.reached(f"node/{node.name}", "installed")]
     handed_over = {address_of(context, node) for node in converted}
     twice = {address: sides for address, sides in owners.items() if len(sides) > 1 and address not in handed_over}
-    values = {"value": len(twice), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(twice), "threshold": 0, "cluster": "both"}
     if twice:
         why = "; ".join(f"{address}: {sides['source']} on K3s and {sides['target']} on Talos" for address, sides in sorted(twice.items()))
         return block(f"both clusters use {why}", "give one of them another IP address, or remove it there", **values)

@@ -4,7 +4,7 @@ import math
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import PurePosixPath
 from typing import Any, NamedTuple
@@ -19,7 +19,7 @@ from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import AppInventory, Node, Plan, Ref, Volume, value_at
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Details, block, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.exports.repository import exports_of
@@ -69,10 +69,6 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
 
 # ---- checks ----
 
-#: Values of the result of `talos-disks-have-room` in an all-at-once migration: the size of each node's disk, and the bytes that go to them.
-_DISKS, _CONTENT = "disk_sizes", "content"
-#: Two more, by node: the bytes that certainly go to it, and all that can.
-_LEAST, _MOST = "least_content", "most_content"
 _PLACED_BLINDLY = "Kubernetes places volumes regardless of disk space"
 
 
@@ -85,7 +81,7 @@ _PLACED_BLINDLY = "Kubernetes places volumes regardless of disk space"
 def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardware: Hardware) -> Iterator[CheckResult]:
     """The disk that Talos will erase is known, and can be told apart from the machine's other disks. It names the image for the stick or card."""
     size = _size_of(node, hardware)
-    if context.node is not None and 0 < size < _at_begin_of_downtime(context).get(_DISKS, {}).get(node.name, 0):
+    if context.node is not None and 0 < size < _at_begin_of_downtime(context).disk_sizes.get(node.name, 0):
         yield room_on_smaller_disk(context, size)
     if node.vm:
         yield ok(f"{node.name} gets a new disk")
@@ -101,11 +97,11 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
     else:
         erased = f"Talos will erase {' or '.join(map(str, disks))} of {node.name}"
         if iso := _iso_of(context, node):
-            yield ok(erased, **{FOR_THE_QUESTION: f"Have a USB stick with {iso} ready.", ABOUT_THE_DRAIN: True})
+            yield ok(erased, for_the_question=f"Have a USB stick with {iso} ready.", about_the_drain=True)
         is_ahead = context.node is None or context.comes_later  # a conversion has a question of its own
         is_for_the_evening = is_ahead and any(disk.has_k3s for disk in disks)
         statement = f"{erased}, and then no rollback is possible. To keep K3s, set `install-disk` in the plan to another disk."
-        yield ok(erased, **({FOR_THE_QUESTION: statement} if is_for_the_evening else {}))
+        yield ok(erased, for_the_question=statement if is_for_the_evening else "")
 
 
 def _iso_of(context: Context, node: Node) -> str:
@@ -162,9 +158,8 @@ def talos_disks_have_room(context: Context) -> CheckResult:
         doubt = _PLACED_BLINDLY if len(measured) == len(sizes) else "Unmeasured volumes count as full"
         lacks.append(warn(f"{found}. {doubt}", f"only if a lot of data goes to {listed(small)}: {fix}"))
     result = worst_of(lacks, ok(found))
-    values = {**result.values, _DISKS: disks, _CONTENT: max(known, replicas) + images, _LEAST: least}
-    values[_MOST] = {name: max(content, replicas + images) for name, content in most.items()}
-    return result.changed(values=values) if plan.moves_at_once and context.key else result
+    most = {name: max(content, replicas + images) for name, content in most.items()}
+    return result.having(details=_Load(disks, max(known, replicas) + images, least, most)) if plan.moves_at_once and context.key else result
 
 
 def _smaller_than(contents: Mapping[str, float], disks: Mapping[str, float]) -> list[str]:
@@ -250,10 +245,20 @@ def _with_further_volumes(plan: Plan) -> list[str]:
     return [name for name, node in plan.nodes.items() if has_one(node)]
 
 
-def _at_begin_of_downtime(context: Context) -> Mapping[str, Any]:
+@dataclass(frozen=True)
+class _Load(Details):
+    """What goes to the disks of Talos in an all-at-once migration, in bytes."""
+
+    disk_sizes: Mapping[str, float] = field(default_factory=dict)  # by node
+    content: float | None = None  # of all nodes
+    least_content: Mapping[str, float] = field(default_factory=dict)  # by node: what certainly goes to it
+    most_content: Mapping[str, float] = field(default_factory=dict)  # and all that can
+
+
+def _at_begin_of_downtime(context: Context) -> _Load:
     """What `talos-disks-have-room` found then. It is empty in a rolling migration, and if the check ran on a lost computer."""
     result = context.migration.result_of_row("task/begin-downtime", talos_disks_have_room.id) if context.plan.moves_at_once else None
-    return result.values if result is not None else {}
+    return _Load.of(result) or _Load()
 
 
 def room_on_smaller_disk(context: Context, size: float) -> CheckResult:
@@ -263,13 +268,13 @@ def room_on_smaller_disk(context: Context, size: float) -> CheckResult:
         return talos_disks_have_room(context)
     found = _at_begin_of_downtime(context)
     name = context.node.name if context.node is not None else ""
-    content = found.get(_MOST, {}).get(name, found.get(_CONTENT))
+    content = found.most_content.get(name, found.content)
     if content is None:
         content = sum(backup["bytes"] for backup in exports_of(context).sizes()) if plan.moves_at_once else 0
     if content < room_on(size):
         return skip("the smaller disk holds the data")
     refusal = block(f"Talos and its data need a disk of {disk_for(content)} GiB", "name a larger disk in the plan")
-    holds_its_own = found.get(_LEAST, {}).get(name, 0) <= room_on(size)
+    holds_its_own = found.least_content.get(name, 0) <= room_on(size)
     has_other_disks = (len(plan.nodes) > 1 and holds_its_own) or _with_further_volumes(plan)
     return _may_not_fit(plan, [context.node.name], refusal) if context.node is not None and has_other_disks and room_on(size) > 0 else refusal
 

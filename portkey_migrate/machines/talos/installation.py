@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.core.checks import CheckFunction, check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import TEMPLATES, containers_of, pod_spec
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.findings import judged, report
@@ -20,9 +20,8 @@ from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import (
-    ON_MACHINE,
-    OWNER_CAN_MEND,
     CheckResult,
+    Marks,
     block,
     not_yet,
     ok,
@@ -153,7 +152,7 @@ def _cards(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
         yield block(f"{node.name} has no default route, and the plan has no gateway", fix)
     if not node.vm and not card.leased:
         fix = Fix(f"reserve {address} for {node.mac or card.mac} in your DHCP server")
-        yield warn(f"K3s has a static IP, but the {'new card' if node.board else 'Talos ISO'} asks DHCP for one", fix, **{ON_MACHINE: node.name})
+        yield warn(f"K3s has a static IP, but the {'new card' if node.board else 'Talos ISO'} asks DHCP for one", fix, on_machine=node.name)
     yield ok(f"{node.name} keeps {', '.join([network.with_prefix(hardware, address), *(own for other in cards for own in other['addresses'])])}")
 
 
@@ -228,7 +227,7 @@ def talos_gets_the_time(context: Context) -> CheckResult:
     if sets_time(documents_of(node, plan)) or (old.is_synchronized and not node.config and {*old.time_servers} - {*time["servers"]}):
         return warn(f"{silent}; its configuration has other settings", cluster="talos")
     waiting = not_yet(f"{silent} (UDP port 123), and Talos would not start Kubernetes", waits_for="the time")
-    return waiting.changed(fix=NAME_A_TIME_SERVER, values={RETRY_AFTER: 5.0, "cluster": "talos"})
+    return waiting.changed(fix=NAME_A_TIME_SERVER).having(retry_after=5.0, cluster="talos")
 
 
 # ---- the installer image ----
@@ -253,8 +252,8 @@ def installer_fits_the_machine(context: Context) -> CheckResult:
     if node.board:
         return boards.compare_release(node, context.plan, talos_of(context).release(address_of(context, node)))
     firmware = context.migration.passed_entry_check(context.subject, "machine-firmware-fits")  # the plan can name another installer since
-    if firmware is not None and (refusal := refusal_of_installer(node, context.plan, str(firmware.values.get("value")))):
-        return refusal.changed(values={**refusal.values, OWNER_CAN_MEND: True})
+    if firmware is not None and (refusal := refusal_of_installer(node, context.plan, str(firmware.value))):
+        return refusal.having(owner_can_mend=True)
     return _compare_platforms(context, node)
 
 
@@ -268,7 +267,7 @@ def _compare_platforms(context: Context, node: Node) -> CheckResult:
     if wanted is None:
         return skip("the name of the installer contains no platform", value=installer, cluster="talos")
     found = talos_of(context).platform(address)
-    values = {"value": found, "threshold": wanted[1], "cluster": "talos"}
+    values: Marks = {"value": found, "threshold": wanted[1], "cluster": "talos"}
     if found and found != wanted[1]:
         fix = Fix(to_copy=f"machines: {{installer: {installer.replace(f'{wanted[1]}-installer', f'{found}-installer')}}} # in phases/migration.yaml")
         return block(f"{name} was booted from an image for the platform {found}, and the installer of the plan is for {wanted[1]}", fix, **values)
@@ -297,7 +296,7 @@ def _look_for(context: Context, node: Node) -> CheckResult:
     installer = installer_of(node, context.plan)
     image = parse(installer)
     fix = "correct `installer` in phases/migration.yaml, or `machine.install.image` in your own files"
-    values: dict[str, Any] = {"value": installer, "cluster": REGISTRY}
+    values: Marks = {"value": installer, "cluster": REGISTRY}
     if image is None:
         return block(f"{installer} is not an image name", fix, **values)
     has_own_access = _has_own_access(node, context.plan)

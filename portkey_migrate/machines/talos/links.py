@@ -5,14 +5,13 @@ The messages name no address, so that machines with the same obstacle share one 
 
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, Fixes, file_lines
 from portkey_migrate.core.model import Node
 from portkey_migrate.core.model.hardware import Hardware, Link
-from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block
+from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.k3s.hardware import TUNNELS, WIFI
 from portkey_migrate.systems.talos import network, patched_links, vlans
@@ -34,7 +33,7 @@ def lost_links(context: Context, node: Node, address: str, hardware: Hardware) -
         yield block(f"no link of {node.name} has its IP address {address}", Fix(to_copy="ip address show"))
     elif main.kind != WIFI and network.main_card(hardware, address) is None:
         why = f"the node's IP address is on {named([main])}, and `migrate` can put it only on a physical network interface"
-        yield block(why, FileEdit("give each such node a configuration of your own in phases/migration.yaml", "config: FILE"), **_on(node))
+        yield block(why, FileEdit("give each such node a configuration of your own in phases/migration.yaml", "config: FILE"), on_machine=node.name)
         return  # that configuration has the other links too
     patched = vlans.in_patches(hardware, address, node, context.plan)
     writable = [link for link in vlans.writable(hardware, address) if link not in patched]
@@ -51,19 +50,19 @@ def lost_links(context: Context, node: Node, address: str, hardware: Hardware) -
         yield _loss(context, node, writable, f"the patch with the VLANs lacks {named(writable)}", [Fix(f"{_OWN_PATCH}:"), *VLAN_LINES])
     elif writable:
         fix = [Fix("if nothing has moved yet", "migrate init --replan"), Fix(f"or {_OWN_PATCH}:"), *VLAN_LINES]
-        yield block(f"no patch gives Talos {named(writable)}", fix, **_on(node))
+        yield block(f"no patch gives Talos {named(writable)}", fix, on_machine=node.name)
     if tunnels:
         names = [link.name for link in tunnels]
         what = f"Talos does not get {named(tunnels)}"
-        yield report(context, "tunnels", names, what, f"{_OWN_PATCH}, {_OR_REMOVE}", subject=f"node/{node.name}", **_on(node))
+        yield report(context, "tunnels", names, what, f"{_OWN_PATCH}, {_OR_REMOVE}", subject=f"node/{node.name}", on_machine=node.name)
     if built:
         has_bond = any(link.kind == "bond" for link in built)
         fix = [Fix(f"{_OWN_PATCH}, {_OR_REMOVE}"), *(BOND_LINES if has_bond else ())]
-        yield block(f"`migrate` cannot write a patch for {named(built)}", fix, **_on(node))
+        yield block(f"`migrate` cannot write a patch for {named(built)}", fix, on_machine=node.name)
 
 
 def _loss(context: Context, node: Node, links: Sequence[Link], what: str, fix: Fixes) -> CheckResult:
-    return report(context, "links", [link.name for link in links], what, fix, subject=f"node/{node.name}", **_on(node))
+    return report(context, "links", [link.name for link in links], what, fix, subject=f"node/{node.name}", on_machine=node.name)
 
 
 def unwritable(hardware: Hardware, address: str) -> list[Link]:
@@ -74,7 +73,3 @@ def unwritable(hardware: Hardware, address: str) -> list[Link]:
 
 def named(links: Sequence[Link]) -> str:
     return listed([f"{link.name} ({link.kind})" if link.kind else link.name for link in links])
-
-
-def _on(node: Node) -> dict[str, Any]:
-    return {ON_MACHINE: node.name}

@@ -15,7 +15,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Node, value_at
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, ok, warn
+from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.nodes.placement import is_selected
@@ -48,7 +48,7 @@ def machine_reaches_what_talos_needs(context: Context, node: Node, address: str,
             results = [*probe()]
         except probes.CannotTry as reason:
             results = [warn(f"the {what} was not tried, because {reason}")]
-        yield from (result.changed(values={**result.values, ON_MACHINE: node.name}) for result in results)
+        yield from (result.having(on_machine=node.name) for result in results)
 
 
 class _Machine:

@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.model import Node, Ref
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block, not_yet
+from portkey_migrate.core.model.results import CheckResult, block, not_yet
 from portkey_migrate.machines.talos.discovery import address_of
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.talos.api import talos_of
@@ -87,9 +87,9 @@ def while_talos_runs(context: Context, nodes: Iterable[Node], look: Callable[[],
         advice = remedy(node, running)
         if running is Running.UNKNOWN:
             message = f"{node.name} {running.value}: {advice[0]}" if wait.seconds_of_silence() > _RESTART else result.message
-            result = result.changed(message=message, fix=advice, values={**result.values, OWNER_CAN_MEND: not node.vm})
+            result = result.changed(message=message, fix=advice).having(owner_can_mend=not node.vm)
         elif running is not Running.TALOS:
-            return block(f"{node.name} {running.value}", advice, cluster="talos", **{OWNER_CAN_MEND: True})
+            return block(f"{node.name} {running.value}", advice, cluster="talos", owner_can_mend=True)
         elif not result.fixes:
             result = result.changed(fix=advice)
     return result

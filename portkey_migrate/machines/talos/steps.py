@@ -15,7 +15,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, Task
 from portkey_migrate.core.model.hardware import FINDS_K3S
-from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block, not_yet, ok
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_word
@@ -152,9 +152,9 @@ class ApplyConfig(TalosStep):
     def _has_configuration(self, change: Change, context: Context) -> CheckResult:
         machine = talos_of(context).machine(change.ref.namespace)
         if machine["configured"]:
-            return ok(f"{self.node} has its configuration", stage=machine["stage"])
+            return ok(f"{self.node} has its configuration")
         if self._has_fallen_silent(change.ref.namespace, context):
-            return ok(f"{self.node} has left maintenance mode, and answers after the bootstrap", stage="absent")
+            return ok(f"{self.node} has left maintenance mode, and answers after the bootstrap")
         return not_yet(f"{self.node} {state_of(machine)}", watch=MACHINES, waits_for="Talos to be installed")
 
 
@@ -166,7 +166,7 @@ def _refusal_of_used_card(context: Context, node: Node) -> Blocked:
         *boards.how_to_write(node, boards.image_of(node, context.plan)),
         Fix(f"boot {node.name} from it"),
     ]
-    result = block(f"the card of {node.name} was used before, so it has an outdated configuration and outdated data", fix, **{OWNER_CAN_MEND: True})
+    result = block(f"the card of {node.name} was used before, so it has an outdated configuration and outdated data", fix, owner_can_mend=True)
     return Blocked(result.message, why=result.fix, result=result)
 
 

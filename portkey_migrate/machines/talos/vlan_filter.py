@@ -1,12 +1,11 @@
 """Compares the VLANs that a node gets on Talos with those that Cilium lets through (facts/cilium#vlans)."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Node
-from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block
+from portkey_migrate.core.model.results import CheckResult, Marks, block
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.network.cilium_on_talos import how_to_set, settings_on_talos
 from portkey_migrate.systems import cilium
@@ -32,7 +31,7 @@ def filtered_vlans(context: Context, node: Node) -> Iterator[CheckResult]:
     else:
         return
     fix = how_to_set(context, "bpf: { vlanBypass: [0] }")
-    where: dict[str, Any] = {ON_MACHINE: node.name}
+    where: Marks = {"on_machine": node.name}
     if is_too_long and not settings.get(cilium.DEVICES):
         yield block(what, fix, **where)
     else:

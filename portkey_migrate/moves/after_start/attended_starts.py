@@ -16,7 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, is_ready
+from portkey_migrate.core.cluster.context import is_ready
 from portkey_migrate.core.errors import Interrupted, NotServed, Unreachable
 from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.items import Undo
@@ -134,7 +134,7 @@ class _Wait:
         if waiting:
             what = "; ".join([f"{waiting[0].name} may still need you", *([] if result.passes else [result.message])])
             result = not_yet(what, result.watch, "you").changed(fix=[*self._advice(waiting[0]), *result.fixes])
-        return result if result.passes else result.changed(values={RETRY_AFTER: _LOOK_AGAIN, **result.values})
+        return result if result.passes or result.retry_after is not None else result.having(retry_after=_LOOK_AGAIN)
 
     def _is_due(self, pod: _WaitingPod) -> bool:
         asked_at = self.starts.asked_at.get(pod.run)

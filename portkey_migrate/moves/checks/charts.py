@@ -41,4 +41,4 @@ def _compared(releases: list[Rendering], context: Context) -> CheckResult:
             results += roots_in_chart(release.task, release.owned, context)
             results += losses(release, context)
     result = worst_of(results, ok(f"{len(releases)} {'releases are' if releases[1:] else 'release is'} as on K3s, except for the plan's overrides"))
-    return result.changed(values={**result.values, "cluster": "source"})
+    return result.having(cluster="source")

@@ -15,7 +15,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Entry, Node, Ref
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, unknown
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data import writers
@@ -241,7 +241,7 @@ def permissions_suffice(context: Context) -> CheckResult:
         privileges = _privileges(context)
         checked += len(privileges)
         refused += [f"{privilege} in Proxmox" for privilege in missing_privileges(privileges, _granted(context, node, privileges))]
-    values = {"value": checked - len(refused) - merged, "threshold": checked, "cluster": "both"}
+    values: Marks = {"value": checked - len(refused) - merged, "threshold": checked, "cluster": "both"}
     if refused:
         return block(f"missing permissions: {'; '.join(refused)}", APPLY_ROLES, **values)
     return ok(f"{checked} of {checked} permissions are granted", **values)

@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.workloads import containers_of, is_owned, pod_
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Plan, value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip, warn
 from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.data.backups import KEEPS, keeps_enough
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
@@ -52,7 +52,7 @@ def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
     """No ApplicationSet on either cluster reverts the sync policy of its Applications. Otherwise a paused sync resumes within a second."""
     sets = [(side, found) for side in context.sides for found in objects(context, side, "ApplicationSet")]
     reverting = [(side, ObjectMeta(found).name) for side, found in sets if not tolerates_pause(found)]
-    values = {"value": len(reverting), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(reverting), "threshold": 0, "cluster": "both"}
     if reverting:
         fix = _lines(*(
             (f"# {side}: ApplicationSet {name}", "spec:", "  ignoreApplicationDifferences:", "    - jsonPointers: [/spec/syncPolicy]")
@@ -80,7 +80,7 @@ def source_is_frozen(context: Context) -> CheckResult:
     on_target = {(repo, revision) for _, repo, revision in _followed(context, "target")} if context.has_target else set()
     on_source = list(_followed(context, "source"))
     unfrozen = [(what, revision) for what, repo, revision in on_source if (repo, revision) in on_target or revision in _MOVES or "*" in revision]
-    values: dict[str, Any] = {
+    values: Marks = {
         "value": sorted({revision for _, revision in unfrozen}),
         "threshold": "a revision of the source's own",
         "cluster": "both",
@@ -136,7 +136,7 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
         fixes += file_lines(f"# target: ApplicationSet {name}", "spec:")
         fixes += file_lines("  generators:", "    - list: {elements: []} # {name: NAME, path: PATH} of each app that is to move") if open_ else []
         fixes += [Fix(to_copy="  template: {spec: {syncPolicy: {automated: null}}}")] if automated else []
-    values = {"value": len(problems), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(problems), "threshold": 0, "cluster": "target"}
     if problems:
         return block("; ".join(problems), fixes, **values)
     automated_apps = sorted(name for name, application in applications.items() if name in apps and is_automated(application))
@@ -161,7 +161,7 @@ def retain_is_rendered(context: Context) -> CheckResult:
     """Every ReplicationSource on K3s keeps at least three backups. Without `retain`, restic keeps only the last one."""
     sources = [source for source in context.list("source", "ReplicationSource") if uses_restic(source)]
     few = [source for source in sources if not keeps_enough(source, context.now()).passes]
-    values = {"value": len(few), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(few), "threshold": 0, "cluster": "source"}
     if few:
         names = [f"{ObjectMeta(source).namespace}/{ObjectMeta(source).name}" for source in few]
         fix = _lines(*((f"# source: ReplicationSource {name}", "spec:", '  restic: {retain: {last: "3", daily: 7, weekly: 4}}') for name in names))
@@ -190,7 +190,7 @@ def claims_are_never_pruned(context: Context) -> CheckResult:
             options = {option.strip() for option in ObjectMeta(claim).annotations.get(_OPTIONS, "").split(",")}
             if not {"Prune=false", "Delete=false"} <= options:
                 unprotected.append((side, f"{meta['namespace']}/{meta['name']}"))
-    values = {"value": len(unprotected), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(unprotected), "threshold": 0, "cluster": "both"}
     if unprotected:
         required = f"  annotations: {{{_OPTIONS}: 'Prune=false,Delete=false'}}"
         fix = _lines(*((f"# {side}: PersistentVolumeClaim {name}", "metadata:", required) for side, name in unprotected))
@@ -218,7 +218,7 @@ def images_are_by_digest(context: Context) -> CheckResult:
                 image = str(container.get("image", ""))
                 if not digest(image):
                     without_digest.append((f"{kind} {namespace}/{name}, {container['name']}", image, runs.get((namespace, image), "")))
-    values = {"value": len(without_digest), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(without_digest), "threshold": 0, "cluster": "source"}
     if without_digest:
         fix = _lines(
             *((f"# source and target: {where}", f"image: {shell_word(image)}@{runs or 'sha256:DIGEST'}") for where, image, runs in without_digest)

@@ -7,7 +7,7 @@ from portkey_migrate.apps.gitops.pins.in_git import keep_digests, pins_to_remove
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model.results import TAKEN_BACK, CheckResult, skip
+from portkey_migrate.core.model.results import CheckResult, Marks, skip
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.pod_files.check import look_into_pods
 from portkey_migrate.systems.kube import kube_of
@@ -37,5 +37,5 @@ def restart_deletes_no_data(context: Context) -> CheckResult:
     if result.passes:
         return result
     without_restart = [Fix("Or avoid the restart:"), *(fix for member in members for fix in keep_digests(context, member))]
-    state = {TAKEN_BACK: "The app was not restarted, and keeps its files."}
-    return result.changed(fix=[*result.fixes, *without_restart], values={**result.values, **state})
+    state: Marks = {"taken_back": "The app was not restarted, and keeps its files."}
+    return result.changed(fix=[*result.fixes, *without_restart]).having(**state)

@@ -5,7 +5,8 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY_FIELD, of_app
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, value_at
-from portkey_migrate.core.model.results import VOLUME_MACHINES, CheckResult, block, ok
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok
+from portkey_migrate.core.model.shown_details import OldVolumes
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count
 from portkey_migrate.data.volumes.claims import claims_have_their_volumes, volume_in_use
@@ -47,13 +48,13 @@ def rollback_is_possible(context: Context) -> CheckResult:
         missing.append("the address that users reach has moved to Talos")
     if not missing and not (claims := claims_have_their_volumes(context)).passes:
         return claims.changed(message=f"claims-have-their-volumes: {claims.message}")
-    values = {"value": len(missing), "threshold": 0, "nodes": len(schedulable), "cluster": "source"}
+    values: Marks = {"value": len(missing), "threshold": 0, "cluster": "source"}
     if missing:
         uncordon = Fix(to_copy=KUBECTL.line(context, "source", "", "uncordon", "NODE"))
         fix = uncordon if not schedulable else Fix(to_copy=f"migrate rollback task {moved}") if moved else ""
         return block("; ".join(missing), fix, **values)
     return ok(
-        f"{count(len(schedulable), 'node')} can run Pods, {len(wanted)} objects exist", **values, **{VOLUME_MACHINES: _machines_of_volumes(context)}
+        f"{count(len(schedulable), 'node')} can run Pods, {len(wanted)} objects exist", **values, details=OldVolumes(_machines_of_volumes(context))
     )
 
 

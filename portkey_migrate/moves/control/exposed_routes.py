@@ -25,7 +25,7 @@ from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.rule import rule_of
 from portkey_migrate.traffic.answers.at_commit import app_works_before_the_commit
 from portkey_migrate.traffic.answers.checks import target_ingress_answers
-from portkey_migrate.traffic.answers.closed_routes import OPEN_ROUTES, closing, opening
+from portkey_migrate.traffic.answers.closed_routes import closing, opening
 from portkey_migrate.traffic.answers.exposure import routes_keep_their_logins
 
 
@@ -140,7 +140,7 @@ def _open_routes_in(error: BaseException | None) -> Iterator[Ref]:
     while error is not None and error not in seen:
         seen.append(error)
         if isinstance(error, MigrateError) and error.result is not None:
-            yield from (ObjectKey.parse(name).ref("target") for name in error.result.values.get(OPEN_ROUTES, ()))
+            yield from (ObjectKey.parse(name).ref("target") for name in error.result.open_routes)
         error = error.__cause__ or error.__context__
 
 

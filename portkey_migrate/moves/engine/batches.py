@@ -11,8 +11,8 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import NeedsOperator
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Undo, step_of
-from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
-from portkey_migrate.core.steps import CAN_RESUME, PodStart, Step
+from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.steps import PodStart, Step
 from portkey_migrate.data.downtime import seconds_for_pods
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.moves.after_start.attended_starts import AttendedStarts
@@ -53,7 +53,7 @@ class Batches:
         result = applied.kept or self._attended.wait_for(occasion, row, partial(self._verify_batch, row.n, item), timeout)
         applied = self._sent_ahead.pop(row.n)  # it can have been sent again
         self._remember(item, applied)
-        if not result.passes and result.values.get(CAN_RESUME):
+        if not result.passes and result.can_resume:
             raise self._park_with_its_work(row, result)
         return applied, result
 
@@ -114,7 +114,7 @@ class Batches:
         """Checks a change once, and sends it again if the result asks for that. Work that was lost is reported, and is repeated only twice."""
         applied = self._sent_ahead[n]
         result = step_of(item).verify(applied.change, self.run.context)
-        if not result.values.get(SEND_AGAIN) or (result.verdict == "block" and self._repeats[n] >= REPEATS):
+        if not result.send_again or (result.verdict == "block" and self._repeats[n] >= REPEATS):
             return result
         if result.verdict == "block":
             self._repeats[n] += 1

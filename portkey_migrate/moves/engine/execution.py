@@ -13,7 +13,6 @@ from portkey_migrate.core.events import Event, EventHandler
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import Inventory
 from portkey_migrate.core.model.relocation import RELOCATE
-from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_EVENING, FOR_THE_QUESTION, LOSS
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.downtime import seconds_until_rollback
 from portkey_migrate.journal import outages
@@ -84,8 +83,8 @@ class MoveHooks(Hooks):
         journal = self.subjects.journal
         results = [*(record.result for record in journal.entry_checks(self.subject.id)), *(row.result for row in journal.rows(self.transition.id))]
         if self.transition.reaches == "detached":
-            results = [result for result in results if result and ABOUT_THE_DRAIN not in result.values]
-        return list(dict.fromkeys(str(result.values[FOR_THE_QUESTION]) for result in results if result and FOR_THE_QUESTION in result.values))
+            results = [result for result in results if result and not result.about_the_drain]
+        return list(dict.fromkeys(result.for_the_question for result in results if result and result.for_the_question))
 
     def _statements_of_apps(self) -> list[str]:
         """If everything moves at once, one task asks for all apps."""
@@ -94,7 +93,7 @@ class MoveHooks(Hooks):
         sentences = []
         for app in self.subjects.plan.apps:
             results = (record.result for record in self.subjects.journal.entry_checks(f"app/{app}"))
-            sentences += [f"{app}: {result.values[FOR_THE_QUESTION]}" for result in results if result.values.keys() & {LOSS, FOR_THE_EVENING}]
+            sentences += [f"{app}: {result.for_the_question}" for result in results if result.loss or result.for_the_evening]
         return sentences
 
     def seconds_until_rollback(self) -> float | None:

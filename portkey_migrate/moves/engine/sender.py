@@ -7,7 +7,7 @@ After a crash, the next command therefore knows what may have happened. `make te
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, MARK_FIELD
 from portkey_migrate.core.errors import (
@@ -23,7 +23,7 @@ from portkey_migrate.core.errors import (
 )
 from portkey_migrate.core.items import Undo, step_of
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref
-from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.moves import registry
@@ -255,7 +255,7 @@ class Sender:
                     }
                 )
                 raise NotVerified(f"{row.name}: {id_}: {result.message}", step=row.name, result=result, check=id_)
-            return undos.kept_result(change, result.message, result.fixes, check=id_)
+            return undos.kept_result(change, result.message, result.fixes, undos.RefusedBy(id_))
         return None
 
     def _other_users(self, step: Step, ref: Ref) -> list[str]:
@@ -267,8 +267,8 @@ class Sender:
 
 def _refused(row: Row, step: Step, error: SendRefused) -> NotVerified:
     fix = error.fix if isinstance(error, UnknownFields) else step.fix_for(error)
-    needs_action: dict[str, Any] = {NEEDS_ACTION: "Follow the fix before you try again."} if fix else {}
-    return NotVerified(f"{row.name}: {error}", step=row.name, result=block(str(error), fix, reason=error.reason, **needs_action))
+    action = "Follow the fix before you try again." if fix else ""
+    return NotVerified(f"{row.name}: {error}", step=row.name, result=block(str(error), fix, reason=error.reason, needs_action=action))
 
 
 def _external_change(row: Row, change: Change, seen: Observation) -> ExternalChange:

@@ -5,6 +5,7 @@ A row is an item of the recipe as the journal has it: a step, an undo, a check o
 
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
 from functools import partial
 
 from portkey_migrate.core import events
@@ -17,7 +18,7 @@ from portkey_migrate.core.errors import (
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.core.model import Change
-from portkey_migrate.core.model.results import LEFTOVER, CheckResult, block, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, Details, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.steps import Retry, Sharing, Step
 from portkey_migrate.data.downtime import seconds_for_pods
@@ -33,6 +34,12 @@ from portkey_migrate.moves.rollback import undos
 from portkey_migrate.moves.rollback.without_talos import SilentTarget, ends_with_target, is_postponed
 from portkey_migrate.moves.run import Run
 from portkey_migrate.systems.local import log
+
+
+@dataclass(frozen=True)
+class _Reply(Details):
+    who: str
+    answer: str | None = None
 
 
 class TransitionRunner:
@@ -150,15 +157,15 @@ class TransitionRunner:
                     hint=Hint(f"migrate advance {arguments(self.run.transition.subject)}", "on a terminal"),
                 )
             return (
-                ok(f"answered {answer!r}", answer=answer, who=self.run.journal.who)
+                ok(f"answered {answer!r}", details=_Reply(self.run.journal.who, answer))
                 if answer
-                else block("the answer was no", who=self.run.journal.who)
+                else block("the answer was no", details=_Reply(self.run.journal.who))
             )
         self.run.hooks.before_confirmation()
         question, plan = self.run.hooks.question(item.question), self.run.context.plan
         if not (self.run.operator.confirm_typed(question, plan.name) if item.typed else self.run.operator.confirm(question)):
-            return block("the answer was no", who=self.run.journal.who)
-        return ok("yes", who=self.run.journal.who)
+            return block("the answer was no", details=_Reply(self.run.journal.who))
+        return ok("yes", details=_Reply(self.run.journal.who))
 
     def _report(self, row: Row, item: Item, change: Change | None, result: CheckResult, took: float) -> None:
         is_in_parts = isinstance(item, (Step, Undo)) and step_of(item).retry.is_in_parts  # parts are no retries
@@ -171,7 +178,7 @@ class TransitionRunner:
             "took": took,
             "attempt": min(row.attempt, 1) if is_in_parts else row.attempt,
         }
-        self.run.say({**event, "kept": result.values[LEFTOVER]} if LEFTOVER in result.values else event)
+        self.run.say({**event, "kept": result.leftover} if result.leftover else event)
 
     def _turn_at(self, row: Row, item: Item) -> AbstractContextManager[None]:
         if self.run.shared_steps is None or not isinstance(item, (Step, Undo)) or step_of(item).sharing in (Sharing.NONE, Sharing.WITH_CONTROLLERS):

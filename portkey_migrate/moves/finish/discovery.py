@@ -15,7 +15,6 @@ from portkey_migrate.core.cluster.names import ENTRANCE, MADE_BY_FIELD, STAND_IN
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import Ref, Task, value_at
 from portkey_migrate.core.model.kept_files import Exposed, exposed
-from portkey_migrate.core.model.results import LEFTOVER
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.copy import copies
@@ -79,7 +78,7 @@ def kept_files(context: Context) -> list[Ref]:
     found = []
     for step, row in rows:
         claim = step.kept_files(context).claim
-        name = row.result.values.get(LEFTOVER, "") if row.result is not None else ""
+        name = row.result.leftover if row.result is not None else ""
         if name.startswith(KEPT_IN) or Exposed(claim.system, f"{claim.namespace}/{claim.name}", name) in still_there:
             found.append(Ref(claim.system, KEPT_FILES, claim.namespace, f"{claim.name}/{name}"))
     return found

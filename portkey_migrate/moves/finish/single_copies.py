@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, Unreachable
 from portkey_migrate.core.model import AppInventory
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL, coverage_by_claim, unread_kinds
 from portkey_migrate.inspection.assignment.objects import read_cluster
@@ -57,5 +56,5 @@ def _apps_without_backup(context: Context) -> Iterator[str]:
 
 
 def _replicas(context: Context) -> Iterator[str]:
-    if sentence := registry.check_by_id("longhorn-volumes-are-redundant").run(context).values.get(FOR_THE_QUESTION):
+    if sentence := registry.check_by_id("longhorn-volumes-are-redundant").run(context).for_the_question:
         yield str(sentence).removesuffix(".")

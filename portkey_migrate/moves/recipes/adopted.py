@@ -3,20 +3,18 @@
 Its data is the operator's business in both directions. So its rollback only removes these again, after the operator has stopped it on Talos.
 """
 
-from typing import Any
-
 from portkey_migrate.apps.fence import close_fence, prepare_fence
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import stopped_fields
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import ALWAYS, Check, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory, matches
-from portkey_migrate.core.model.answers import Answer
+from portkey_migrate.core.model.answers import Answer, RecordedAnswers
 from portkey_migrate.core.model.inventory import Adoption
-from portkey_migrate.core.model.results import LEFTOVER, RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step, inventory_of
@@ -103,15 +101,15 @@ def talos_serves_the_app(context: Context) -> CheckResult:
     }
     failing = [f"{entry.place.label} on Talos: {describe(entry.answer)}" for entry in recorded if entry.place.key not in good]
     failing += [f"{place.label} has no address on Talos" for place in without_address]
-    values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(failing), "threshold": 0, "cluster": "target"}
     if failing:
         looks = [Fix(to_copy=KUBECTL.line(context, "target", namespace, "get", "pods,ingresses")) for namespace in inventory.namespaces]
-        return not_yet(listed(failing), None, "the app to answer", **values, **{RETRY_AFTER: 0.5}).changed(fix=looks)
+        return not_yet(listed(failing), None, "the app to answer", **values, retry_after=0.5).changed(fix=looks)
     relayed = {host.name for host in inventory.hosts if host.source_address}
     if lost := [name for name in look_up(context, [inventory]) if name.leads_to("source") and name.name not in relayed]:
         what = f"these DNS names point to K3s, which has no route to the app: {listed([name.name for name in lost])}"
         return block(what, [f"change the DNS record of {name.change_to('target')}" for name in lost], **values)
-    values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in good.items()}
+    values["details"] = RecordedAnswers({key: answer.stored() for key, answer in good.items()})
     return ok(listed([f"{entry.place.label}: {describe(good[entry.place.key])}" for entry in recorded]) if recorded else ready.message, **values)
 
 
@@ -134,6 +132,4 @@ def app_was_stopped_on_talos(context: Context) -> CheckResult:
     if running:
         what = f"the app was moved by hand, so `migrate` cannot move its data back, and Talos still runs {listed(running)}"
         return block(what, "stop it on Talos, and copy its data back to K3s", value=len(running), threshold=0, cluster="target")
-    return ok(
-        "It is stopped on both clusters, and its data was not copied. Start it on K3s yourself", cluster="target", **{LEFTOVER: context.subject}
-    )
+    return ok("It is stopped on both clusters, and its data was not copied. Start it on K3s yourself", cluster="target", leftover=context.subject)

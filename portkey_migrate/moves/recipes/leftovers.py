@@ -5,12 +5,12 @@ from collections.abc import Iterable
 
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.pods.helper_pods import failure_of_pod, node_of_app, placed
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, OF_A_HELPER, helper_image
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
-from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.copy.copy_pods import deletion_of_kept, running
 from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
@@ -108,8 +108,8 @@ class DiscardKeptFiles(Step):
         late = f"has not ended: {why_it_waits(context.systems['target'], change.ref)}" if is_late else ""
         if failure := "was deleted" if pod is None else failure_of_pod(pod).text or late:
             what = f"{self.folder} stays in PVC {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
-            return warn(what, **{LEFTOVER: self.folder})
-        return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to terminate", **{RETRY_AFTER: 5.0})
+            return warn(what, leftover=self.folder)
+        return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to terminate", retry_after=5.0)
 
 
 class DropRestorePoint(Step):

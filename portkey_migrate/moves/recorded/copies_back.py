@@ -31,14 +31,14 @@ def replication_back(row: Row | NewRow) -> OfCluster | None:
 def cannot_keep(error: MigrateError) -> bool:
     """Whether a copy has failed only because it could not save what it replaces."""
     result = error.result
-    return result is not None and result.values.get("reason") in (NO_ROOM_TO_KEEP, NO_STORE, KEPT_IS_MISSING)
+    return result is not None and result.reason in (NO_ROOM_TO_KEEP, NO_STORE, KEPT_IS_MISSING)
 
 
 def may_keep_in_volume(step: CopyVolume | None, error: MigrateError, context: Context) -> bool:
     """Whether a copy back has failed for lack of a claim for kept files, or of room in its store."""
     if step is None or step.keeps_in_volume or error.result is None:
         return False
-    reason = error.result.values.get("reason")
+    reason = error.result.reason
     return reason == NO_STORE or (reason == NO_ROOM_TO_KEEP and not step.kept_files(context).named_claim)
 
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import takewhile
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.hints import Hint
@@ -90,7 +90,7 @@ def look_at_k3s_disk(context: Context, node: Node) -> CheckResult:
     if now is None:
         if context.migration.run_check("talos-runs-from-its-disk").verdict == "ok":
             return block("Talos has replaced K3s on its disk")
-        return not_yet("its old system does not answer, so its disk may be erased").changed(values={RETRY_AFTER: 5.0})
+        return not_yet("its old system does not answer, so its disk may be erased", retry_after=5.0)
     for old in hardware_of(context, node).disks:  # not only the one for Talos, which the plan can have changed since
         if old.has_k3s and not any(_is_unchanged(old, disk) for disk in now.disks):
             return block(f"its old system no longer has {old}")

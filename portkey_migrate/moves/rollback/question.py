@@ -7,7 +7,6 @@ from collections.abc import Sequence
 
 from portkey_migrate.apps.after_start.check import needs_you
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal.expected_downtime import Downtime, rounded
@@ -72,8 +71,8 @@ def work_by_hand(context: Context) -> str:
 def losses_of_a_rollback(context: Context) -> str:
     """A sentence for each known loss of the move that a rollback has too. None of them refuses it."""
     recorded = [context.migration.passed_entry_check(context.subject, id_) for id_ in ("app-needs-no-udp-relay", "app-needs-no-host-port")]
-    results = [result for result in (*recorded, *needs_of_the_move(context)) if result is not None and FOR_THE_QUESTION in result.values]
-    return "".join(f"{result.values[FOR_THE_QUESTION]} " for result in results)
+    results = [result for result in (*recorded, *needs_of_the_move(context)) if result is not None and result.for_the_question]
+    return "".join(f"{result.for_the_question} " for result in results)
 
 
 def lost_writes_warning(subjects: Subjects) -> str:

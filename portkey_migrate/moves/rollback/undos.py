@@ -6,14 +6,14 @@ records its uid. Any other object of the same name belongs to someone else.
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from portkey_migrate.core.cluster.names import identifying_fields
 from portkey_migrate.core.errors import MigrateError, NotServed, Refused, Unreachable
 from portkey_migrate.core.hints import Fixes, arguments
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Observation, Ref, matches
-from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Details, ok, warn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
@@ -113,9 +113,9 @@ def row_for_runbook(journal: Journal, row: NewRow) -> NewRow:
     return replace(row, change=replace(row.change, uid=uids[-1]))
 
 
-def kept_result(change: Change, why: str, fix: Fixes = "", **values: str) -> CheckResult:
+def kept_result(change: Change, why: str, fix: Fixes = "", details: Details | None = None) -> CheckResult:
     """The result for an object that a rollback leaves in place."""
-    return warn(f"{change.ref} stays: {why}", fix, **values, **{LEFTOVER: str(change.ref)})
+    return warn(f"{change.ref} stays: {why}", fix, details=details, leftover=str(change.ref))
 
 
 def _is_ours(undo: Change, observed: Observation) -> bool:
@@ -126,7 +126,15 @@ def _is_ours(undo: Change, observed: Observation) -> bool:
 # ---- objects that somebody has deleted on Talos ----
 # A rollback has nothing to undo in them, and the next move needs them again.
 
-_DELETED = "deleted"  # the key in the values of a result
+
+@dataclass(frozen=True)
+class RefusedBy(Details):
+    check: str
+
+
+@dataclass(frozen=True)
+class _Gone(Details):
+    deleted: bool
 
 
 def result_if_deleted(row: Row, item: Step | Undo, change: Change, seen: Observation) -> CheckResult | None:
@@ -137,9 +145,9 @@ def result_if_deleted(row: Row, item: Step | Undo, change: Change, seen: Observa
         return None
     if ref.kind == "Node":  # Talos creates it, and not `migrate`
         return ok(f"{ref.name} is not in the new cluster")
-    return warn(f"{ref} was deleted outside of `migrate`, so nothing is left to undo", "", **{_DELETED: True})
+    return warn(f"{ref} was deleted outside of `migrate`, so nothing is left to undo", details=_Gone(deleted=True))
 
 
 def deleted_objects(rows: Iterable[Row]) -> list[Ref]:
     """The objects that a rollback did not find."""
-    return [*dict.fromkeys(row.change.ref for row in rows if row.change is not None and row.result is not None and _DELETED in row.result.values)]
+    return [*dict.fromkeys(row.change.ref for row in rows if row.change is not None and _Gone.of(row.result))]

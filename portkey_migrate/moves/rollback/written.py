@@ -4,12 +4,14 @@ What cannot be measured is named, and never counted as 0. No failure here preven
 """
 
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import AppInventory
-from portkey_migrate.core.model.results import CheckResult, ok, skip
+from portkey_migrate.core.model.results import CheckResult, Details, ok, skip
+from portkey_migrate.data.databases.checks import CountedRows
 from portkey_migrate.data.databases.counts import COUNTED, count_again
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves.recorded.rollback_rows import is_switchover
@@ -22,11 +24,22 @@ _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 _K = 1024
 
 
+@dataclass(frozen=True)
+class _Blocks(Details):
+    bytes: int
+
+
+@dataclass(frozen=True)
+class _Rows(Details):
+    more_rows: int
+    fewer_rows: int
+
+
 class Part(NamedTuple):
     """One kind of data."""
 
     text: str  # the amount, or what was not measured and why
-    values: dict[str, Any] | None = None  # None: it was not measured
+    amount: Details | None = None  # None: it was not measured
 
 
 def measure(subjects: Subjects, subject: Subject, context: Context) -> CheckRecord | None:
@@ -42,11 +55,13 @@ def measure(subjects: Subjects, subject: Subject, context: Context) -> CheckReco
 def written(context: Context, inventory: AppInventory) -> CheckResult:
     """What was written while the app ran on the target."""
     parts = [*_volumes(context, inventory), *_databases(context, inventory), *_shares(inventory)]
-    measured = [part for part in parts if part.values is not None]
-    values = {key: value for part in measured for key, value in (part.values or {}).items()}
-    rest = ", ".join(part.text for part in parts if part.values is None)
+    measured = [part for part in parts if part.amount is not None]
+    rest = ", ".join(part.text for part in parts if part.amount is None)
     text = "; ".join(filter(None, (", ".join(part.text for part in measured), f"not measured for {rest}" if rest else "")))
-    return ok(text, cluster="target", **values) if measured else skip(text or "not measured", cluster="target")
+    result = ok(text, cluster="target") if measured else skip(text or "not measured", cluster="target")
+    for part in measured:
+        result = result.having(details=part.amount)
+    return result
 
 
 def _volumes(context: Context, inventory: AppInventory) -> Iterator[Part]:
@@ -62,18 +77,18 @@ def _volumes(context: Context, inventory: AppInventory) -> Iterator[Part]:
     except (MigrateError, KeyError) as error:
         yield Part(f"volumes ({error})")
         return
-    yield Part(f"at most about {size(count)}", {"bytes": count})
+    yield Part(f"at most about {size(count)}", _Blocks(count))
 
 
 def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
     """Compares each table with the count before the app was stopped on the source."""
     if not inventory.databases:
         return
-    counted = context.results.get(COUNTED)
-    if counted is None or not counted.values.get("rows"):
+    counted = CountedRows.of(context.results.get(COUNTED))
+    if counted is None or not counted.rows:
         yield Part("database rows (not counted before the move)")
         return
-    before: dict[str, int] = dict(counted.values["rows"])
+    before = counted.rows
     try:
         now = count_again(context, "target", before, timeout=_QUERY_TIMEOUT)
     except (MigrateError, KeyError) as error:
@@ -83,7 +98,7 @@ def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
     more, fewer = sum(n for n in changes if n > 0), -sum(n for n in changes if n < 0)
     # Changed rows, and rows that were added and deleted again, do not change the count.
     lost = f", and {fewer:,} fewer in other tables" if fewer else ""
-    yield Part(f"{more:,} more database rows{lost}", {"more_rows": more, "fewer_rows": fewer})
+    yield Part(f"{more:,} more database rows{lost}", _Rows(more, fewer))
 
 
 def _shares(inventory: AppInventory) -> Iterator[Part]:

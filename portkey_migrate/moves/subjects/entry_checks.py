@@ -11,13 +11,12 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Check, Item
-from portkey_migrate.core.model.results import LOSS, CheckResult
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.steps import Step
 from portkey_migrate.inspection.platform.provided import counting_on_tasks, result_of_refusal
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves.subjects.subjects import Subjects
 from portkey_migrate.moves.subjects.waiting import RETRY_INTERVAL, check_until
-from portkey_migrate.traffic.answers.closed_routes import OPEN_ROUTES
 
 MAX_WAIT = 60.0  # seconds; a check that waits for a machine to start can take longer, but only during a move
 
@@ -32,8 +31,8 @@ def failure_of(subject: str, records: Sequence[CheckRecord]) -> Blocked | None:
     lines = [*first.result.fixes]
     for record in failed[1:]:
         lines += [*fix_comment(f"also failed: {record.check}: {record.result.message}"), *record.result.fixes]
-    open_routes = [*record.result.values.get(OPEN_ROUTES, ()) for record in failed]
-    result = first.result.changed(fix=lines, values={**first.result.values, **({OPEN_ROUTES: open_routes} if open_routes else {})})
+    open_routes = [*record.result.open_routes for record in failed]
+    result = first.result.changed(fix=lines).having(open_routes=open_routes)
     return Blocked(what, why=result.fix, hint=hint, check=first.check, result=result)
 
 
@@ -59,7 +58,7 @@ def run_check(
     result = check.weigh(counting_on_tasks(context, check.settled_by_tasks, _result_of(context, check, set() if timed_out is None else timed_out)))
     uid = context.identity.get(check.reads[0] if check.reads else "", ("", ""))[0]
     event: events.Result = {"event": "check", "subject": subject, "name": check.id, "verdict": result.verdict, "why": result.message, "took": 0.0}
-    say({**event, "guard": True, "loss": True} if LOSS in result.values else {**event, "guard": True})
+    say({**event, "guard": True, "loss": True} if result.loss else {**event, "guard": True})
     return CheckRecord(subject, check.id, result, now, None, uid, recorded_data(check))
 
 

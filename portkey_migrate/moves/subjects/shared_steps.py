@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.relays import BY_RELAYS
-from portkey_migrate.core.model.results import CheckResult, skip
+from portkey_migrate.core.model.results import CheckResult, Details, skip
 from portkey_migrate.core.model.tasks import REFRESH
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
@@ -29,8 +29,10 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Row, Subject, Transition
     from portkey_migrate.journal.writer import Journal
 
-#: A value of the result of an undo that was left out: the subjects that still need the change.
-NEEDED_BY = "needed-by"
+
+@dataclass(frozen=True)
+class _LeftOut(Details):
+    needed_by: Sequence[str]  # the subjects that still need the change
 
 
 @dataclass
@@ -83,7 +85,7 @@ class SharedSteps:
     def result_if_needed(self, subject_id: str, step: Step, undo: Change) -> CheckResult | None:
         """The result of an undo that has to be left out. A delete would take the object from every app that has any step on it."""
         users = self.other_users(subject_id, undo.ref, "" if undo.call == "delete" else step.name)
-        return skip(f"{undo.ref} stays as it is for {listed(users)}", **{NEEDED_BY: users}) if users else None
+        return skip(f"{undo.ref} stays as it is for {listed(users)}", details=_LeftOut(users)) if users else None
 
     def rows_of_others(self, subject: Subject, back_to: str) -> dict[str, list[Row]]:
         """By step: the rows of other moves whose undo a rollback to this state takes over, because the subject has found their change in place."""
@@ -105,7 +107,7 @@ class SharedSteps:
                 if row.undoes is None and row.attempt and row.undo:
                     made.append(row)
                 elif row.undoes is not None and row.result is not None:
-                    is_left[row.undoes] = is_left.get(row.undoes, True) and NEEDED_BY in row.result.values
+                    is_left[row.undoes] = is_left.get(row.undoes, True) and _LeftOut.of(row.result) is not None
         return [row for row in made if is_left.get((row.transition, row.n), row.transition in lasting or is_stand_in(row.item)) and _is_shared(row)]
 
     def _held_rows(self, subject: Subject) -> Iterator[Row]:

@@ -5,11 +5,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import NotServed, Unreachable
-from portkey_migrate.core.model.results import END_IS_KNOWN, CheckResult
+from portkey_migrate.core.model.results import CheckResult, not_yet
 from portkey_migrate.core.ports import Clock
-from portkey_migrate.core.steps import HAS_ADVANCED
 from portkey_migrate.moves import registry
 
 POLL_INTERVAL = 0.05  # seconds between two checks of something that cannot be watched, such as an HTTP reply; a longer interval adds downtime
@@ -33,11 +32,11 @@ def repeat_until_final(
         looked = context.clock.monotonic()
         result = _run(context, check_once)
         passed = context.clock.monotonic() - began
-        if result.values.get(END_IS_KNOWN) or result.values.get(HAS_ADVANCED):
+        if result.end_is_known or result.has_advanced:
             limit = passed + WATCH_TIMEOUT + timeout  # the deadline can pass during the next watch
         if result.verdict != "not-yet" or passed >= limit:
             return result if result.verdict != "not-yet" else result.changed(message=f"{result.message}, after {passed:.0f} s")
-        is_unread, was_unread = "unread" in result.values, is_unread
+        is_unread, was_unread = result.is_unread, is_unread
         if is_unread and not was_unread:
             continue  # a single lost reply costs no downtime
         on_wait(result, passed)
@@ -45,9 +44,9 @@ def repeat_until_final(
         if result.watch is None:
             spent = context.clock.monotonic() - looked
             usual = RETRY_INTERVAL if is_unread else max(POLL_INTERVAL - spent, MIN_PAUSE)
-            context.clock.sleep(min(float(result.values.get(RETRY_AFTER, usual)), left))
+            context.clock.sleep(min(usual if result.retry_after is None else result.retry_after, left))
             continue
-        watch, again = result.watch, min(WATCH_TIMEOUT, left, float(result.values.get(RETRY_AFTER, WATCH_TIMEOUT)))
+        watch, again = result.watch, min(WATCH_TIMEOUT, left, WATCH_TIMEOUT if result.retry_after is None else result.retry_after)
         try:
             context.systems[watch.system].watch(watch.kind, watch.namespace, context.watch_version(watch), again)
         except Unreachable:
@@ -65,7 +64,7 @@ def _run(context: Context, check_once: Callable[[], CheckResult]) -> CheckResult
     try:
         return check_once()
     except (Unreachable, NotServed) as error:  # a starting API server serves custom resources a moment later than its own
-        return CheckResult("not-yet", {"unread": True}, f"cannot be read: {error.what}")
+        return not_yet(f"cannot be read: {error.what}", is_unread=True)
 
 
 @contextmanager

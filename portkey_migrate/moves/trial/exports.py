@@ -11,7 +11,7 @@ from portkey_migrate.core.model import Change, Fields
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job, left_by
-from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, TryRestore, snapshot_of
+from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, Export, TryRestore, snapshot_of
 from portkey_migrate.moves.trial.pods import probe_container
 from portkey_migrate.moves.trial.steps import TrialStep
 from portkey_migrate.moves.trial.volumes import SMALLER_COPY, restore_job
@@ -42,8 +42,8 @@ class MeasureRoom(TrialStep):
             return self.while_silent(context, self.object)
         if shortage := self.shortage_in(context, self.object, report):
             return shortage
-        exported = context.results[BackUpVolume(self.namespace, self.claim, FOR_A_TRIAL).name].values
-        needed = exported["bytes"] + _BLOCK * exported["files"]
+        exported = Export.required(context.results[BackUpVolume(self.namespace, self.claim, FOR_A_TRIAL).name])
+        needed = exported.bytes + _BLOCK * exported.files
         if needed <= report["spare"]:
             return ok(f"{mebibytes(needed)} of {mebibytes(report['spare'])}")
         return block(

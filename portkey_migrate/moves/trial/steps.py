@@ -1,7 +1,7 @@
 """The steps that build a trial in its namespace, watch it, and remove it."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, field, replace
+from dataclasses import field, replace
 from datetime import datetime
 from typing import Any, ClassVar
 
@@ -9,7 +9,7 @@ from portkey_migrate.apps.copies.copying import copy_of
 from portkey_migrate.apps.pods.helper_pods import OWNERS, PATIENCE, failure_of_pod, placed
 from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL, LONGEST_START, pending_pod
 from portkey_migrate.core.cluster.conditions import condition_of
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_ready
+from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.local_images import preferring
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
@@ -17,7 +17,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
-from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, tried_app
+from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, TrialResult, tried_app
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import duration, listed, shell_word
 from portkey_migrate.inspection.assignment.references import settings_of
@@ -29,7 +29,7 @@ from portkey_migrate.moves.trial.calls import called_old_pods, calls_outside
 from portkey_migrate.moves.trial.isolation import Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
 from portkey_migrate.moves.trial.verdict import SETTLING, Expected, Sighting, verdict
-from portkey_migrate.moves.trial.volumes import CLAIM, FILLED_ON, STARTS_EMPTY
+from portkey_migrate.moves.trial.volumes import CLAIM, EmptyCopy, FilledCopy
 from portkey_migrate.moves.trial.waits import TO_END, given_up, named, unless_never_ended
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -45,9 +45,9 @@ _SHORTEST_PAUSE = 0.2  # seconds between two looks
 _LONGEST_PAUSE = 1.0
 
 
-def _pause(context: Context, wait: str) -> Mapping[str, Any]:
-    """The value of a result that lets the pause between two looks grow with the wait of this name."""
-    return {RETRY_AFTER: min(max(context.seconds_since(f"waiting:{wait}") / 10, _SHORTEST_PAUSE), _LONGEST_PAUSE)}
+def _pause(context: Context, wait: str) -> float:
+    """The seconds between two looks, which grow with the wait of this name."""
+    return min(max(context.seconds_since(f"waiting:{wait}") / 10, _SHORTEST_PAUSE), _LONGEST_PAUSE)
 
 
 def _may_end_later(context: Context, side: Side) -> bool:
@@ -91,7 +91,11 @@ class MakeTrialNamespace(Step):
             return ok("it is being deleted")  # only the app's next trial needs the name, and waits for it
         # One API service that does not answer keeps every namespace. That must not keep the app from moving.
         is_late = context.seconds_since(f"deleted:{self.trial}") > PATIENCE
-        return warn(f"namespace {self.trial} is still being deleted") if is_late else not_yet("it is being deleted", **_pause(context, self.trial))
+        return (
+            warn(f"namespace {self.trial} is still being deleted")
+            if is_late
+            else not_yet("it is being deleted", retry_after=_pause(context, self.trial))
+        )
 
 
 class TrialStep(Step):
@@ -126,7 +130,7 @@ class TrialStep(Step):
         if pod is None or failure_of_pod(pod).text:
             return block(f"{named(ref)} {failure_of_pod(pod).text or 'was deleted'}")
         pending = pending_pod(context, ref)
-        waiting = not_yet(str(pending or f"{named(ref)} has not reported yet"), **_pause(context, name))
+        waiting = not_yet(str(pending or f"{named(ref)} has not reported yet"), retry_after=_pause(context, name))
         if pending is not None and pending.events.is_pulling and not pending.why:
             context.forget(f"silent:{name}")
             return pending.failure(context) or waiting
@@ -211,7 +215,7 @@ class StopTrialPod(RemoveFromTrial):
     kind = "trial-stop"
 
     def reason_to_leave(self, context: Context) -> str:
-        return "" if context.results[JUDGING_STEP].values["outcome"] == PASSED else "its log is still needed"
+        return "" if TrialResult.required(context.results[JUDGING_STEP]).outcome == PASSED else "its log is still needed"
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return ok("it is being deleted")
@@ -269,7 +273,11 @@ def _leak(context: Context, side: Side, isolation: Isolation, who: str, report: 
 
 def _for_a_while(context: Context, problem: str) -> CheckResult:
     """A policy needs some seconds to reach a node."""
-    return block(problem) if context.seconds_since(problem) > PATIENCE / 2 else not_yet("the probe tries the network", **_pause(context, problem))
+    return (
+        block(problem)
+        if context.seconds_since(problem) > PATIENCE / 2
+        else not_yet("the probe tries the network", retry_after=_pause(context, problem))
+    )
 
 
 def _probe_pod(context: Context, command: str, settings: Mapping[str, Any]) -> Fields:
@@ -304,7 +312,7 @@ class StartTrialPod(TrialStep):
     def _nodes_of_copies(self, context: Context) -> list[str]:
         """The nodes on which its volumes were filled. One that attaches would need time to reach another node."""
         claims = claims_of({"spec": self.spec})
-        filled = (result.values.get(FILLED_ON, {}) for result in context.results.values())
+        filled = (found.filled_on for found in map(FilledCopy.of, context.results.values()) if found)
         return sorted({node for nodes in filled for claim, node in nodes.items() if node and claim in claims})
 
     def _owner(self, context: Context) -> Fields:
@@ -356,9 +364,9 @@ class JudgeTrial(TrialStep):
         seen = self._sighting(context, seconds, pods, reports)
         if (result := verdict(seen, self.patience)) is None:
             doubts = [*seen.problems, *seen.saved_addresses]
-            pause = _pause(context, "start") if doubts else {RETRY_AFTER: min(SETTLING - seen.unchanged_for, _LONGEST_PAUSE)}
-            return not_yet(next(iter(doubts), "it is ready, and is watched for a moment"), None, "the app", **pause).normal_for(30)
-        return CheckResult("ok" if result.outcome == PASSED else "warn", asdict(result), result.outcome)
+            pause = _pause(context, "start") if doubts else min(SETTLING - seen.unchanged_for, _LONGEST_PAUSE)
+            return not_yet(next(iter(doubts), "it is ready, and is watched for a moment"), None, "the app", retry_after=pause).normal_for(30)
+        return (ok if result.outcome == PASSED else warn)(result.outcome, details=result)
 
     def _mounts_missing_setting(self, context: Context, pod: Pod) -> bool:
         """Whether a Pod waits for a Secret or a ConfigMap, as it would in the move."""
@@ -373,7 +381,7 @@ class JudgeTrial(TrialStep):
         restarts = [status["restartCount"] for pod in pods.values() for status in value_at(pod, "status.containerStatuses") or ()]
         changes = [restarts, [condition_of(pod, "Ready") for pod in pods.values()], [answer["since"] for answer in answers.values()]]
         unready = [name for name, pod in pods.items() if not is_ready(pod)]
-        too_large = (result.values[STARTS_EMPTY] for result in context.results.values() if STARTS_EMPTY in result.values)
+        too_large = (found.starts_empty for found in map(EmptyCopy.of, context.results.values()) if found)
         calls: list[str] = []
         for report in reports.values():
             calls += report.get("calls", ())
@@ -414,7 +422,7 @@ def _lack_of_room(context: Context, side: Side, pods: Mapping[str, Pod]) -> Chec
     for name, pod in pods.items():
         if has_no_node(pod) or value_at(pod, "status.phase") == "Failed":
             text = f"{CLUSTERS[side]} cannot schedule Pod {name}: {'; '.join(problems_of(pod))}"
-            return block(text) if context.seconds_since(f"no-room:{name}") > PATIENCE / 4 else not_yet(text, **_pause(context, name))
+            return block(text) if context.seconds_since(f"no-room:{name}") > PATIENCE / 4 else not_yet(text, retry_after=_pause(context, name))
     return None
 
 

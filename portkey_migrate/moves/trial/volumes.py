@@ -1,7 +1,7 @@
 """The throwaway copies of a trial: which volumes get one, their claims, and the steps that fill and delete them."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
 from portkey_migrate.apps.pods.helper_pods import is_for_one_pod, node_of_app
@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, Volume, value_at
-from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.model.results import CheckResult, Details, ok
 from portkey_migrate.core.sizes import GIB, mebibytes
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.data.copy.copies import FIRST, Pass
@@ -26,10 +26,6 @@ from portkey_migrate.systems.kube.quantities import value_of
 from portkey_migrate.traffic.relays.policies import COPY_POLICY
 
 CLAIM = "PersistentVolumeClaim"
-#: A value of a result: the sentence about a volume that was too large for a copy.
-STARTS_EMPTY = "starts_empty"
-#: A value of a result: by throwaway claim, the node of its receiver.
-FILLED_ON = "filled_on"
 SMALLER_COPY = "With a smaller `--copy-up-to`, `migrate try` leaves the volume empty"
 _LEFT_FREE = 0.2  # of a disk, as in `reserve.py`
 
@@ -116,6 +112,16 @@ def lack_of_replica_space(specs: Sequence[Mapping[str, Any]], limit: int, contex
     return ""
 
 
+@dataclass(frozen=True)
+class FilledCopy(Details):
+    filled_on: Mapping[str, str]  # by throwaway claim, the node of its receiver
+
+
+@dataclass(frozen=True)
+class EmptyCopy(Details):
+    starts_empty: str  # the sentence about a volume that was too large for a copy
+
+
 class CopyForTrial(CopyVolume):
     """One pass into the throwaway copy of a volume. The app writes meanwhile, so a short second pass follows the first one."""
 
@@ -150,9 +156,9 @@ class CopyForTrial(CopyVolume):
         size = status["line"]["bytes"]
         if size <= self.limit:
             node = value_at(context.get(self._pass.writer).object, "spec.nodeName")
-            return ok(mebibytes(size), **{FILLED_ON: {self._pass.written_claim.name: node}})
+            return ok(mebibytes(size), details=FilledCopy({self._pass.written_claim.name: node}))
         text = f"PVC {self.label} was empty, because {_too_large(size)}"
-        return ok("too large, left empty", **({STARTS_EMPTY: text} if self.copy == FIRST else {}))
+        return ok("too large, left empty", details=EmptyCopy(text) if self.copy == FIRST else None)
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
         return f". {SMALLER_COPY}" if reason == "no-room" else ""

@@ -111,7 +111,7 @@ class TrialRun:
             return self._record_refusal(error, self.state_afterwards, BrokenOff)
         if declined is not None:
             raise declined
-        result = TrialResult(**start.context.results[JUDGING_STEP].values)
+        result = TrialResult.required(start.context.results[JUDGING_STEP])
         has_passed = result.outcome == PASSED
         logs = [] if has_passed else [*_logs(start.context.refresh(), draft)]
         if afterwards is Afterwards.REMOVED or (afterwards is Afterwards.STOPPED and not has_passed):

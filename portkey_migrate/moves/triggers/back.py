@@ -10,7 +10,7 @@ from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreacha
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Question
 from portkey_migrate.core.model import Inventory
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, worst_of
+from portkey_migrate.core.model.results import worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.data.pod_files.check import no_data_ends_with_a_pod
 from portkey_migrate.journal import outages
@@ -111,8 +111,8 @@ class _Back(Model):
         if not result.passes:
             id_, hint = no_data_ends_with_a_pod.id, Hint(f"migrate rollback {arguments(self.subject.id)}", "after that fix")
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
-        if FOR_THE_QUESTION in result.values:
-            self.execution.say({"event": "note", "text": result.values[FOR_THE_QUESTION]})
+        if result.for_the_question:
+            self.execution.say({"event": "note", "text": result.for_the_question})
 
     def report_left_out(self) -> None:
         if self.left_out:

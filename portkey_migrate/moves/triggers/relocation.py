@@ -7,7 +7,7 @@ from functools import cached_property
 from portkey_migrate.core.errors import Blocked, Refused
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Inventory
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.relocation import checks, way_back
 from portkey_migrate.data.relocation.folders import path_on_node
@@ -79,8 +79,8 @@ class ReturnVolumes(_OfRelocation):
             return
         if not result.passes:
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=Hint(self._command, "after that fix"), check=id_, result=result)
-        if FOR_THE_QUESTION in result.values:
-            self._statements.append(result.values[FOR_THE_QUESTION])
+        if result.for_the_question:
+            self._statements.append(result.for_the_question)
 
     @OPERATOR_AGREES
     def operator_agrees(self) -> None:

@@ -180,10 +180,6 @@ class PodAnswer(NamedTuple):
         return str(self.status) if self.status else f"no answer ({self.error})"
 
 
-class _LastCertificates(dict[str, str]):
-    """The key of a place → the SHA-256 of the certificate in its last answer at one address."""
-
-
 def ask(context: Context, place: Place, address: str, listen: float, timeout: float = TIMEOUT, *, headers: Mapping[str, str] | None = None) -> Answer:
     """One request to a place, at the address of one cluster."""
     name = place.host.asked_name if place.host is not None else ""
@@ -196,7 +192,6 @@ def ask(context: Context, place: Place, address: str, listen: float, timeout: fl
     usual = _USUAL_PORTS["https" if uses_tls else "http"]
     with_port = address if place.port == usual else f"[{address}]:{place.port}" if ":" in address else f"{address}:{place.port}"
     reply = context.fetch(with_port, name, place.path, timeout, usual, headers)
-    context.state(_LastCertificates, address)[place.key] = reply.certificate
     return Answer(
         status=reply.status,
         redirect=_redirect(reply, place.url),
@@ -205,11 +200,6 @@ def ask(context: Context, place: Place, address: str, listen: float, timeout: fl
         error=reply.error,
         **_of_certificate(context, reply.certificate_details, name),
     )
-
-
-def last_certificate(context: Context, place: Place, address: str) -> str:
-    """The SHA-256 of the certificate in the last answer; "" without one."""
-    return context.state(_LastCertificates, address).get(place.key, "")
 
 
 def ask_for_the_record(context: Context, place: Place, address: str) -> Answer:

@@ -1,16 +1,16 @@
 """The checks that watch an app during its commit. An answer that has changed in the soak may stay as it is."""
 
-from collections.abc import Collection, Iterator
-from typing import Any
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
 
 from portkey_migrate.apps.gitops.pins.in_git import keep_digests
 from portkey_migrate.apps.gitops.pins.restart import failed, failure_of_restart, other_builds, removed_pins, rollout_of
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import OWNERS, wanted_pods
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import Member, Ref
-from portkey_migrate.core.model.results import TAKEN_BACK, CheckResult, block, first_problem, not_yet, ok, skip
+from portkey_migrate.core.model.results import CheckResult, Details, block, first_problem, not_yet, ok, skip
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.workloads.images import digests_of
@@ -19,8 +19,6 @@ from portkey_migrate.traffic.answers.exposure import refusal_of_exposure
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Severity
 
 _BEFORE = "app-works-before-the-commit"
-#: Values of its result: the differences from the answers of K3s, the workloads that were not ready, and the digests that ran.
-_DIFFERENCES, _NOT_READY, _DIGESTS = "differences", "not_ready", "running_digests"
 _NOTICED_BY_USERS = tuple(severity for severity in Severity if severity is not Severity.NOTICE)
 _FOR_ANSWERS = 120.0  # seconds after the Pods are ready, as in a move
 _FOR_PODS = 600.0
@@ -44,8 +42,15 @@ def _workloads(context: Context) -> Iterator[Member]:
     return (member for member in inventory_of(context).members if member.kind in OWNERS)
 
 
-def _before(context: Context, value: str) -> list[str]:
-    return list((context.results.get(_BEFORE) or ok()).values.get(value, ()))
+@dataclass(frozen=True)
+class _BeforeCommit(Details):
+    differences: Sequence[str] = ()  # from the answers of K3s
+    not_ready: Sequence[str] = ()  # workloads
+    running_digests: Sequence[str] = ()
+
+
+def _before(context: Context) -> _BeforeCommit:
+    return _BeforeCommit.of(context.results.get(_BEFORE)) or _BeforeCommit()
 
 
 @check(real_case=_BROKEN_IN_GIT, when="moving", reads=("target",), timeout=30.0, sources=_SOURCES)
@@ -59,13 +64,13 @@ def app_works_before_the_commit(context: Context) -> CheckResult:
     problems += [f"{member.kind} {member.name} has no ready Pod" for member in workloads if _is_down(context, member.ref("target"))]
     if problems:
         fix = Fix("repair the app on Talos first, or roll it back", f"migrate rollback {arguments(context.subject)}")
-        return not_yet(listed(problems, 3), None, "the app to answer", cluster="target", **{RETRY_AFTER: 2.0}).changed(fix=[fix])
-    values: dict[str, Any] = {
-        _DIFFERENCES: sorted({*map(_key, found)}),
-        _NOT_READY: [member.label for member in workloads if not rollout_of(context, member.ref("target")).passes],
-        _DIGESTS: sorted({digest for member in workloads for digest in digests_of(context.pods(member.ref("target"))).values()}),
-    }
-    return ok("the app answers on Talos", cluster="target", **values)
+        return not_yet(listed(problems, 3), None, "the app to answer", cluster="target", retry_after=2.0).changed(fix=[fix])
+    details = _BeforeCommit(
+        differences=sorted({*map(_key, found)}),
+        not_ready=[member.label for member in workloads if not rollout_of(context, member.ref("target")).passes],
+        running_digests=sorted({digest for member in workloads for digest in digests_of(context.pods(member.ref("target"))).values()}),
+    )
+    return ok("the app answers on Talos", cluster="target", details=details)
 
 
 def _is_down(context: Context, workload: Ref) -> bool:
@@ -73,12 +78,12 @@ def _is_down(context: Context, workload: Ref) -> bool:
 
 
 def _pods_are_ready(context: Context) -> CheckResult:
-    members = (member for member in _workloads(context) if member.label not in _before(context, _NOT_READY))
+    members = (member for member in _workloads(context) if member.label not in _before(context).not_ready)
     return first_problem((rollout_of(context, member.ref("target")) for member in members), none=ok())
 
 
 def _answers_as_before(context: Context, name: str) -> CheckResult:
-    found = [difference for difference in _differences(context, name, _NOTICED_BY_USERS) if _key(difference) not in _before(context, _DIFFERENCES)]
+    found = [difference for difference in _differences(context, name, _NOTICED_BY_USERS) if _key(difference) not in _before(context).differences]
     if not found:
         return ok("the app answers as before", cluster="target")
     if refusal := refusal_of_exposure(context, found):
@@ -86,7 +91,7 @@ def _answers_as_before(context: Context, name: str) -> CheckResult:
     what = listed([difference.text for difference in found], 3)
     if context.seconds_since(f"answers of {name}") > _FOR_ANSWERS:
         return block(what, found[0].remedy, cluster="target")
-    return not_yet(what, None, "the same answers as before", cluster="target", **{RETRY_AFTER: 1.0}).normal_for(10.0)
+    return not_yet(what, None, "the same answers as before", cluster="target", retry_after=1.0).normal_for(10.0)
 
 
 def _works_as_before(context: Context, name: str) -> CheckResult:
@@ -100,7 +105,7 @@ def new_pods_answer_as_before(context: Context) -> CheckResult:
     restarted = [member.ref("target") for member in _workloads(context) if removed_pins(context, member.ref("target"))]
     if not restarted or failure_of_restart(context, but="new-pods-answer-as-before"):
         return skip("no new Pod runs", cluster="target")
-    if others := [sentence for ref in restarted for sentence in other_builds(context, ref, _before(context, _DIGESTS))]:
+    if others := [sentence for ref in restarted for sentence in other_builds(context, ref, _before(context).running_digests)]:
         return failed("; ".join(others), context)
     result = _works_as_before(context, "the restart")
     is_over = result.verdict == "block" or (result.verdict == "not-yet" and context.seconds_since("new Pods of a commit") > _FOR_PODS)
@@ -119,7 +124,7 @@ def restart_has_worked(context: Context) -> CheckResult:
         return result.changed(message=f"{what}. It has its pinned images again, and is not back yet: {result.message}")
     fixes = [fix for member in inventory_of(context).members for fix in keep_digests(context, member)]
     state = "The app runs on Talos with its pinned images again, and answers as before."
-    return block(f"{what}. It runs with its pinned images again", fixes, cluster="target", **{TAKEN_BACK: state})
+    return block(f"{what}. It runs with its pinned images again", fixes, cluster="target", taken_back=state)
 
 
 @check(real_case=_BROKEN_IN_GIT, when="moving", reads=("target",), timeout=_FOR_PODS, sources=_SOURCES)

@@ -2,28 +2,27 @@
 
 from collections.abc import Collection, Iterator, Sequence
 from http import HTTPStatus
-from typing import Any
 
 from portkey_migrate.apps.workloads.running_app import pods_are_ready
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, Side, value_at
-from portkey_migrate.core.model.answers import Answer
-from portkey_migrate.core.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
+from portkey_migrate.core.model.answers import Asked, RecordedAnswers
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import record as answers_record
-from portkey_migrate.traffic.answers.asking import Place, last_certificate, ready_pods_behind
+from portkey_migrate.traffic.answers.asking import Place, ready_pods_behind
 from portkey_migrate.traffic.answers.closed_routes import is_closed
 from portkey_migrate.traffic.answers.exposure import refusal_of_exposure, routes_at
 from portkey_migrate.traffic.answers.named_networks import explain_refusal
-from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, describe
+from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, WorstDifference, describe
 from portkey_migrate.traffic.dns import look_up
 
 #: On the way forward, every difference is waited for.
@@ -45,8 +44,8 @@ _RELAY_IS_LISTED, _SHORT_TIMEOUT = 4.5, 0.25
 def hosts_answer_before_the_move(context: Context) -> CheckResult:
     """Records how each host, path and port answers on K3s. None fails, and behind a login or a redirect the app's Service answers too."""
     if earlier := before_the_drain(context):
-        answers_record.keep(context, {key: Answer.restored(answer) for key, answer in earlier["answers"].items()})
-        return ok("the answers recorded before the drain are used", cluster="source", **{RECORDED_ANSWERS: earlier["answers"]})
+        answers_record.keep(context, earlier.by_place())
+        return ok("the answers recorded before the drain are used", cluster="source", details=RecordedAnswers(earlier.answers))
     inventory = inventory_of(context)
     recorded, without_address = answers_record.read_answers(context, inventory)
     planned = [entry for entry in recorded if not entry.place.is_optional]
@@ -54,7 +53,7 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     hidden = [entry for entry in planned if entry.place.backend is not None and entry.place.backend not in shown and not entry.answer.is_failure]
     failing = [f"{entry.place.label} on K3s: {describe(entry.answer)}" for entry in recorded if entry.has_failed]
     failing += [_behind(entry) for entry in hidden if _is_dead(context, entry)]
-    values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(failing), "threshold": 0, "cluster": "source"}
     if failing:
         looks = [Fix("repair the app on K3s first", KUBECTL.line(context, "source", namespace, "get", "pods")) for namespace in inventory.namespaces]
         other_path = "if only this path fails, name one that works with `http:` in phases/apps.yaml"
@@ -63,7 +62,7 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
         return block(_joined(failing), [*looks, other_path, *no_path], **values)
     record = {**{entry.place.key: entry.answer for entry in recorded}, **answers_record.read_plain_http(context, inventory, recorded)}
     answers_record.keep(context, record)
-    values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in record.items()}
+    values["details"] = RecordedAnswers({key: answer.stored() for key, answer in record.items()})
     doubts = [*_doubts(hidden), *(f"{place.label} cannot be compared: its IP address on K3s is unknown" for place in without_address)]
     if silent := [f"{entry.place.label} on K3s: {describe(entry.answer)}" for entry in recorded if entry.is_unanswered]:
         is_off = f"{_joined(silent)}. The computer behind it may be switched off"
@@ -238,7 +237,7 @@ def _also_through_talos(comparison: Comparison, on_k3s: CheckResult) -> CheckRes
         requests = [*comparison.at_addresses("target", places, serves=False), *comparison.at_services("target", hidden, own=False)]
         result = compare(comparison, "source-answers-through-talos", requests, NOT_SERVED, "source")
     except Unreachable as error:
-        result = not_yet(error.what, waits_for="Talos to answer").changed(values={RETRY_AFTER: _PAUSE})
+        result = not_yet(error.what, waits_for="Talos to answer", retry_after=_PAUSE)
     if result.passes:
         return result if result.verdict == "warn" else on_k3s
     changes = dict.fromkeys(name.remedy("source") for name in names.values())
@@ -252,33 +251,32 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
     found = comparison.send(name, requests, waits_for)
     first = next((place for place in comparison.places if place.path), comparison.places[0])
     before = comparison.before(first)
-    values: dict[str, Any] = {"value": "2xx" if before is None else before.status or before.connection, "cluster": side}
-    if first.host is not None:
-        is_direct = side == "target" and not comparison.inventory.moves_alone
-        values |= {"address": comparison.address(first, "target") if is_direct else comparison.inventory.address_of(first.host, "source")}
-        values |= {"direct": True} if is_direct else {}
-        values |= {"path": first.path, "certificate": last_certificate(comparison.context, first, comparison.address(first, side))}
+    values: Marks = {"value": "2xx" if before is None else before.status or before.connection, "cluster": side}
+    if first.host is None:
+        values["details"] = Asked(without_route=True)
+    elif side == "target" and not comparison.inventory.moves_alone:
+        values["details"] = Asked(comparison.address(first, "target"), first.path, direct=True)
     else:
-        values["without_route"] = True
+        values["details"] = Asked(comparison.inventory.address_of(first.host, "source"), first.path)
     if not found:
         asked = listed(list(dict.fromkeys(request.label for request in requests)), _SHOWN)
         return ok(f"the same answers as before the move: {asked}", **values)
     awaited = [difference for difference in found if difference.severity in waits_for]
-    result = _reported(awaited or found, {**values, "severity": found[0].severity.name})
+    result = _reported(awaited or found, values).having(details=WorstDifference(found[0].severity.name))
     if not awaited:
         return result
     if refusal := _lasting_refusal(comparison, name, awaited, result, side):
         return refusal
     is_urgent = comparison.in_downtime and comparison.waited(name) < _USUAL_WAIT
-    pause = {RETRY_AFTER: _SHORTEST_PAUSE if is_urgent else _PAUSE}
-    return result.changed(verdict="not-yet", waits_for="the same answers as before", values={**result.values, **pause}).normal_for(_USUAL_WAIT)
+    pause: Marks = {"retry_after": _SHORTEST_PAUSE if is_urgent else _PAUSE}
+    return result.changed(verdict="not-yet", waits_for="the same answers as before").having(**pause).normal_for(_USUAL_WAIT)
 
 
 def _lasting_refusal(comparison: Comparison, name: str, found: Sequence[Difference], result: CheckResult, side: Side) -> CheckResult | None:
     """None if the differences can end by themselves."""
     # Nothing that is still loading admits a client, and the app is open for as long as the check waits.
     if refusal := refusal_of_exposure(comparison.context, found):
-        return refusal.changed(message=result.message, values={**refusal.values, **result.values})
+        return refusal.changed(message=result.message).having(details=Asked.of(result), cluster=side)
     if side == "target" and not comparison.in_downtime and (closed := _closed_routes(comparison, found)):
         why = f"`migrate` has closed {listed(closed)} on Talos, because it admitted a client that K3s keeps out"
         fix = "compare its Middlewares and annotations on both clusters. After your repair, `migrate advance` of its app opens it"
@@ -304,9 +302,9 @@ def _distrusted_proxy(comparison: Comparison, name: str, difference: Difference)
     return explain_refusal(before, now, context)
 
 
-def _reported(found: Sequence[Difference], values: dict[str, Any]) -> CheckResult:
+def _reported(found: Sequence[Difference], values: Marks) -> CheckResult:
     remedies = dict.fromkeys(difference.remedy for difference in found[:_SHOWN])
-    return warn(_joined([difference.text for difference in found]), remedies, **{**values, "value": found[0].now, "threshold": found[0].before})
+    return warn(_joined([difference.text for difference in found]), remedies, **values).having(value=found[0].now, threshold=found[0].before)
 
 
 def _joined(sentences: Sequence[str]) -> str:

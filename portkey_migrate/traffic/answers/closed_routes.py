@@ -14,8 +14,6 @@ from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.inspection.network.routes import GATEWAY_API, GATEWAY_ROUTES
 from portkey_migrate.traffic.refresh.steps import Update
 
-#: A value of a result: the routes on Talos, as `Kind/namespace/name`, through which a client gets in that K3s keeps out.
-OPEN_ROUTES = "open_routes"
 _FORMER_VALUES = annotation_path("portkey-migrate.io/closed")
 _NOWHERE = "closed-by-portkey-migrate"
 _CLASS_AS_ANNOTATION = annotation_path("kubernetes.io/ingress.class")

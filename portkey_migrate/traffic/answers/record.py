@@ -14,9 +14,9 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.findings import accepts
 from portkey_migrate.core.hints import FileEdit, Fix, LookAtPod
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, Side, value_at
-from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, CLOSED, GREETS, WAITS, Answer
+from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, CLOSED, GREETS, WAITS, Answer, RecordedAnswers
 from portkey_migrate.core.model.findings import Finding
-from portkey_migrate.core.model.results import RECORDED_ANSWERS
+from portkey_migrate.core.model.results import CheckResult, Details
 from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
@@ -60,6 +60,18 @@ class Severity(IntEnum):
     CERTIFICATE = 3  # their browsers refuse the certificate
     DOWN = 4  # they do not reach the app
     EXPOSED = 5  # a client that was kept out reaches the app
+
+
+@dataclass(frozen=True)
+class WorstDifference(Details):
+    severity: str  # the name of its `Severity`
+
+
+def severity_of(result: CheckResult) -> Severity:
+    """What the result of a comparison means for users."""
+    if worst := WorstDifference.of(result):
+        return Severity[worst.severity]
+    return Severity.NOTICE if result.passes else Severity.DOWN
 
 
 class Difference(NamedTuple):
@@ -299,8 +311,8 @@ def record_of(context: Context, subject: str) -> Record | None:
         inventory = context.inventory if subject == context.subject else context.migration.recorded(subject)
         is_adopted = isinstance(inventory, AppInventory) and inventory.adoption is not None
         result = context.migration.passed_entry_check(subject, "talos-serves-the-app" if is_adopted else RECORDING_CHECK)
-        stored = result.values.get(RECORDED_ANSWERS) if result is not None else None
-        records[subject] = None if stored is None else {key: Answer.restored(answer) for key, answer in stored.items()}
+        stored = RecordedAnswers.of(result)
+        records[subject] = stored.by_place() if stored else None
     return records[subject]
 
 

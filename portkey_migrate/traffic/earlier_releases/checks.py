@@ -1,11 +1,9 @@
 """The checks that only these moves have. Neither the lab nor a real cluster can begin such a move, so their cases are plain tests."""
 
-from typing import Any
-
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Host, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, not_yet, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.earlier_releases.inventory import InventoryWithCalls
@@ -45,7 +43,7 @@ def only_nodes_reach_called_services(context: Context) -> CheckResult:
 def route_is_closed(context: Context, address: str, host: Host) -> CheckResult:
     """Users get 503 at the source's address, on each host, so they cannot write while the app changes clusters."""
     reply = context.fetch(address, host.name, host.path, port=host.public_port)
-    values: dict[str, Any] = {"value": reply.status, "threshold": 503, "address": address, "cluster": "source"}
+    values: Marks = {"value": reply.status, "threshold": 503, "cluster": "source"}
     if reply.status == 503:  # noqa: PLR2004 (an HTTP status)
         return ok(f"{host.name}{host.path} answers 503", **values)
     return not_yet(f"{host.name}{host.path} {reply.result}", waits_for="the source's ingress to load the closed route", **values)

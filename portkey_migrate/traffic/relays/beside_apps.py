@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, NOT_A_RELAY
 from portkey_migrate.core.cluster.workloads import REPLICAS
 from portkey_migrate.core.hints import Fix
@@ -66,7 +66,7 @@ class StopRelay(OfRelay):
         if (left := self._seconds_left(_RESTART_SECONDS, change, context)) <= 0:
             fix = Fix(to_copy=KUBECTL.line(context, self.side, self.relay.namespace, "get", "pods"))
             return warn("no Pod of the relay is ready, so callers on Talos will not reach the app", fix)
-        return not_yet("no Pod of the relay is ready", Ref(self.side, "Pod", self.relay.namespace, ""), "Pods to be ready", **{RETRY_AFTER: left})
+        return not_yet("no Pod of the relay is ready", Ref(self.side, "Pod", self.relay.namespace, ""), "Pods to be ready", retry_after=left)
 
 
 class BridgeToRelay(OfRelay):

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, Ref, Side, value_at
 from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, Relay
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import Object
@@ -53,7 +53,7 @@ def relays_are_ready(context: Context) -> CheckResult:
             why, commands = explain(context, workload, pods)
             message = f"{workload} is not ready{f': {why}' if why else ''}{_what_it_needs(context, workload) if commands else ''}"
             watch = Ref(workload.system, "Pod", workload.namespace, "")
-            return not_yet(message, watch, "relays to be ready", cluster=workload.system, **{RETRY_AFTER: 10.0}).changed(fix=commands)
+            return not_yet(message, watch, "relays to be ready", cluster=workload.system, retry_after=10.0).changed(fix=commands)
     reached = ok(f"{2 * len(relays)} relays reach the entrance of the other cluster", value=0, threshold=0, cluster="both")
     return next(_entrances_unfit_for_cilium(context), reached)
 
@@ -71,7 +71,7 @@ def _entrances_unfit_for_cilium(context: Context) -> Iterator[CheckResult]:
             what = f"the entrance of {CLUSTERS[side]} is out of date, so connections may not wait as the plan says"
         else:
             continue
-        yield warn(what, Fix(to_copy="migrate refresh"), cluster=side, **{FOR_THE_QUESTION: f"T{what[1:]}: run `migrate refresh` first."})
+        yield warn(what, Fix(to_copy="migrate refresh"), cluster=side, for_the_question=f"T{what[1:]}: run `migrate refresh` first.")
 
 
 def _why_unreached(context: Context, relay: Relay) -> str:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
+from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import AppInventory, Change, Host, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
@@ -59,7 +59,7 @@ class AwaitTraefik(Settle):
         since_then = context.seconds_since(f"Traefik has followed {self.name} {context.key}")
         left = max(self._seconds_left(self.at_least, change, context), _LAST_REQUESTS - since_then)
         if left > 0:
-            return pause.changed(values={**pause.values, RETRY_AFTER: left})
+            return pause.having(retry_after=left)
         return once_cilium_follows(ok("each Traefik Pod routes to the relay"), self.side, self.name, context)
 
     def _has_followed(self, context: Context) -> bool:

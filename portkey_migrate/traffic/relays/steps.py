@@ -9,14 +9,15 @@ from dataclasses import replace
 from datetime import datetime
 from typing import ClassVar
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import RELAY_LABEL, RELAY_PRIORITY, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key
 from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
-from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.model.shown_details import WaitLimit
 from portkey_migrate.core.steps import OnRollback, PodStart, Retry, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -56,7 +57,7 @@ class OfRelay(Step):
 
     def _paused(self, seconds: float, change: Change, context: Context, result: CheckResult) -> CheckResult:
         left = self._seconds_left(seconds, change, context) if result.passes else 0.0
-        return result if left <= 0 else not_yet(result.message, None, "all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
+        return result if left <= 0 else not_yet(result.message, None, "all nodes and ingress controllers to follow", retry_after=left)
 
 
 # ---- while the app is prepared ----
@@ -131,7 +132,7 @@ class MakeRelay(OfRelay, MakeOnce):
         ends = [pod["metadata"].get("deletionTimestamp") for relay in relays for pod in relay_pods(context, self.side, relay)]
         if waiting := [end for end in ends if not end or datetime.fromisoformat(end) > context.now()]:
             watch = Ref(self.side, "Pod", self.relay.namespace, "")
-            return not_yet(f"{count(len(waiting), 'Pod has', 'Pods have')} not terminated", watch, "Pods to terminate", **{RETRY_AFTER: 2.0})
+            return not_yet(f"{count(len(waiting), 'Pod has', 'Pods have')} not terminated", watch, "Pods to terminate", retry_after=2.0)
         return ok("its Pods have terminated")
 
 
@@ -215,7 +216,7 @@ class ActivateRelay(_Switch):
         if context.rolling_back:
             fix = Fix(to_copy=KUBECTL.line(context, self.side, self.relay.namespace, "get", "pods"))
             action = "Users and callers on Talos do not reach the app until a Pod of its relay runs there."
-            return warn(f"{problem}: users and callers on Talos do not reach the app", fix, **{NEEDS_ACTION: action})
+            return warn(f"{problem}: users and callers on Talos do not reach the app", fix, needs_action=action)
         return not_yet(problem, watch, "Pods to be ready")
 
 
@@ -279,7 +280,7 @@ class LeadBack(OfRelay):
         result = super().verify(change, context)
         serves_dns = context.inventory is not None and context.inventory.serves_dns  # its queries have not waited
         wait = context.plan.connection_wait if self.relay.services and not serves_dns else 0.0
-        return result.changed(values={**result.values, "connection_wait": wait})  # for `history`, because the plan can change
+        return result.having(details=WaitLimit(wait))  # for `history`
 
     def _change(self) -> Change:
         closed = {**{f"spec.selector.{escape_key(key)}": value for key, value in self.relay.selector.items()}, CLOSED_FIELD: "true"}

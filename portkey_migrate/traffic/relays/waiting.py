@@ -8,12 +8,13 @@ from http import HTTPStatus
 from itertools import product
 from typing import Any, NamedTuple
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ENTRANCE, to_name
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Ref, Side, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, not_yet, ok, warn
+from portkey_migrate.core.model.shown_details import NO_COUNT, ConnectionCount
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, duration
 from portkey_migrate.systems.kube import kube_of
@@ -70,7 +71,7 @@ class CountConnections(Settle):
         left = context.plan.connection_wait - context.seconds_since(f"first count {self.name} {context.key}")
         if left > 0 and (reason := _reason_to_wait(far, near)):
             pace = _NEXT_TRY if any(tally.held is None for tally in far) else _NEXT_LOOK
-            return not_yet(reason, None, "connections to reach the app", **{RETRY_AFTER: min(pace, left)})
+            return not_yet(reason, None, "connections to reach the app", retry_after=min(pace, left))
         if why := _why_counts_mislead(context):
             return _not_counted(why)
         tallies = [*far, *near]
@@ -112,14 +113,14 @@ def _counted(tallies: Sequence[Tally]) -> CheckResult:
         message = f"{count(waited, 'connection')} got through within {duration(longest)}; {count(given_up, 'other was', 'others were')} turned away"
     else:
         message = f"{count(given_up, 'connection was', 'connections were')} turned away, and none got through after a wait"
-    values: dict[str, Any] = {"waited": waited, "longest_wait": longest, "given_up": given_up, "still_waiting": held}
+    values: Marks = {"details": ConnectionCount(waited, longest, given_up, held)}
     if held:
         return warn(f"{message}; {held} still waiting", **values)
     return warn(message, **values) if given_up else ok(message, **values)
 
 
 def _not_counted(why: str) -> CheckResult:
-    return ok(f"connections not counted: {why}", waited=None, longest_wait=None, given_up=None, still_waiting=None)
+    return ok(f"connections not counted: {why}", details=NO_COUNT)
 
 
 def _seconds_to_count(context: Context) -> int:

@@ -12,7 +12,7 @@ from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, Ref
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import AppStandIn, Relay
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
@@ -55,8 +55,7 @@ def callers_still_reach_the_app(context: Context) -> CheckResult:
     planned = listed([stand_in.app for stand_in in _of_others(context) if not stand_in.problem])
     passed = ok(f"Pods on Talos can also call the planned apps: {planned}" if planned else "no other planned app gets a stand-in")
     result = worst_of(findings, passed)
-    callers = [*inventory_of(context).network_needs.callers]
-    return result.changed(values={**result.values, "value": len(findings), "threshold": 0, "callers": callers, "cluster": "both"})
+    return result.having(value=len(findings), threshold=0, cluster="both")
 
 
 def _lost_calls(context: Context) -> Iterator[CheckResult]:
@@ -162,7 +161,7 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
     others = [stand_in for stand_in in others if stand_in.app not in changed]
     ready = context.remembered("ready relays", lambda: _ready_relays(context)) if others else set()
     waiting = [stand_in.app for stand_in in others if any((relay.namespace, relay.name) not in ready for relay in stand_in.relays)]
-    values = {"value": len(others) - len(waiting), "threshold": len(others), "cluster": "target"}
+    values: Marks = {"value": len(others) - len(waiting), "threshold": len(others), "cluster": "target"}
     if waiting:
         result = not_yet(f"no Pod is ready on Talos for a relay of {listed(waiting)}", Ref("target", "Pod", "", ""), "Pods to be ready", **values)
         return result.changed(fix=Fix(to_copy=KUBECTL.line(context, "target", "", "get", "replicasets,pods", "-A", "-l", RELAY_LABEL)))

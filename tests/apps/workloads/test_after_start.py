@@ -6,7 +6,6 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.after_start.check import starts_need_no_person
-from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.data.downtime import start_fits_the_limit, stop_fits_the_limit
 from portkey_migrate.inspection.assignment.objects import ClusterObjects
@@ -103,8 +102,8 @@ def test_no_alarm_for_what_needs_nobody(settings, tmp_path):
 
 def test_owner_hears_of_it_before_the_downtime(tmp_path):
     result = starts_need_no_person(context_in(home_with(), tmp_path))
-    assert (result.verdict, result.values[FOR_THE_EVENING]) == ("warn", True)
-    assert "`vault operator unseal`. A rollback needs you too, even an automatic one." in result.values[FOR_THE_QUESTION]
+    assert (result.verdict, result.for_the_evening) == ("warn", True)
+    assert "`vault operator unseal`. A rollback needs you too, even an automatic one." in result.for_the_question
 
 
 def test_plan_without_the_key_gets_the_lines_and_can_decline_them(tmp_path):

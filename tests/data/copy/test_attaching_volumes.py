@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.pods.attachments import claims_on_one_node
-from portkey_migrate.apps.pods.placeholder_pods import NODES_WITH_IMAGES, RECORDED_BY, name_of
+from portkey_migrate.apps.pods.placeholder_pods import RECORDED_BY, name_of
 from portkey_migrate.apps.workloads.placeholders import MakePlaceholder
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core.cluster.context import Context
@@ -14,6 +14,7 @@ from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.downtime import downtime_fits_the_limit
 from portkey_migrate.inspection.nodes.node_liveness import nodes_responded
+from portkey_migrate.inspection.workloads.images import KnownImages
 from tests.data.copy.test_copies import DONE, FIRST, TIMED, Home, running
 from tests.support.cluster_with_pods import APP
 
@@ -34,7 +35,7 @@ def attaching_home(mode="ReadWriteOnce", **volume):
             spec = {"volumeName": claim, "accessModes": [mode], "resources": {"requests": {"storage": "1Gi"}}}
             cluster.put("PersistentVolumeClaim", claim, spec=spec)
             cluster.objects[Ref(side, "PersistentVolume", "", claim)] = ({"spec": volume or {"csi": {"driver": "blocks"}}}, "1", claim)
-        home.results[RECORDED_BY[side]] = ok(**{NODES_WITH_IMAGES: {f"Deployment/{APP}/{APP}": [node]}})
+        home.results[RECORDED_BY[side]] = ok(details=KnownImages(nodes_with_images={f"Deployment/{APP}/{APP}": [node]}))
     return home
 
 
@@ -149,7 +150,7 @@ def test_rollback_waits_only_for_the_node_of_k3s_on_which_the_app_was_stopped(st
     home = attaching_home()
     with_leases(home.clusters["source"], "attic", "porch")
     home.results["node-is-responsive"] = ok(nodes=[stopped_on])
-    assert nodes_responded(replace(home.context(), rolling_back=True), "source").values["silent_nodes"] == silent
+    assert nodes_responded(replace(home.context(), rolling_back=True), "source").message.startswith(f"{', '.join(silent)} has not responded")
 
 
 def test_rollback_waits_only_for_the_node_of_talos_on_which_it_has_seen_the_app_end(monkeypatch):
@@ -160,7 +161,7 @@ def test_rollback_waits_only_for_the_node_of_talos_on_which_it_has_seen_the_app_
     stop = Scale("target", "Deployment", APP, APP, 0)
     assert stop.verify(Change(stop.ref(home.context()), {"spec.replicas": 1}, {"spec.replicas": 0}), home.context()).verdict == "not-yet"
     ending.clear()
-    assert nodes_responded(home.context(), "target").values["silent_nodes"] == ["roof"]
+    assert nodes_responded(home.context(), "target").message.startswith("roof has not responded")
 
 
 def test_pods_that_share_a_claim_bring_their_other_claims_to_its_node():

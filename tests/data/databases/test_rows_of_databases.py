@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.core.model import Change, CountedLines, Database, Ref
-from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, ok
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.data.databases import servers
 from portkey_migrate.moves.registry import check_by_id
@@ -93,7 +93,7 @@ def test_rollback_counts_on_k3s_if_the_rows_have_not_arrived(clusters, rows, has
     context.changes = {"dump": Change(Ref("databases", "Dump", "", "before.sql"), None, {})}
     context.results = {"rows-are-counted": ok("", rows={f"{PLACE} post": 900}), **({"database-is-complete": ok()} if has_arrived else {})}
     result = check_by_id("source-has-its-rows").run(context)
-    assert (result.verdict, "before.sql" in result.values.get(NEEDS_ACTION, "")) == (verdict, verdict == "warn")
+    assert (result.verdict, "before.sql" in result.needs_action) == (verdict, verdict == "warn")
 
 
 def test_count_of_an_earlier_release_has_no_names_of_databases(clusters):

@@ -16,7 +16,6 @@ from portkey_migrate.core.items import Question
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Node, Observation, Selector
 from portkey_migrate.core.model.hardware import Disk, Hardware
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.core.model.ways import VolumeSettings
 from portkey_migrate.core.recipes import applicable
@@ -159,7 +158,7 @@ def test_refusal_before_anything_changes(change, reason):
 
 def test_question_names_the_accepted_loss_of_the_owner_of_the_top_directory():
     context = player(place=PLACE._replace(top="1000:1000 755"), accepted=["app/player:disk-owner:/mnt/disk"], strategy=ALL_AT_ONCE)
-    assert "Known loss: Talos sets the top directory of /mnt/disk" in data_disks_can_move(context).values[FOR_THE_QUESTION]
+    assert "Known loss: Talos sets the top directory of /mnt/disk" in data_disks_can_move(context).for_the_question
 
 
 def test_local_volume_moves_with_its_disk_unless_a_chart_defines_it():

@@ -7,7 +7,6 @@ import pytest
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Cluster, Observation, Selector
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.data.disks.steps import data_disks_can_move
 from portkey_migrate.machines.k3s.local_data import node_disk_has_no_data
@@ -81,4 +80,4 @@ def test_question_names_the_snapshots_of_the_vm_that_has_the_disk(snapshots):
     volumes = tuple(replace(volume, disk=replace(disk, target_address="192.0.2.2")) for volume in context.inventory.volumes if volume.disk)
     context = replace(context.refresh(), inventory=replace(context.inventory, volumes=volumes))
     context.plan = replace(context.plan, nodes=NODES | {"strong": replace(NODES["strong"], vm=101)})
-    assert ("VM 101 has snapshots (weekly)" in data_disks_can_move(context).values[FOR_THE_QUESTION]) == bool(snapshots)
+    assert ("VM 101 has snapshots (weekly)" in data_disks_can_move(context).for_the_question) == bool(snapshots)

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.core.model.hardware import Disk, Hardware
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, OWNER_CAN_MEND, ok
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.backup_tools.check import backup_is_fresh
 from portkey_migrate.machines.k3s.last_copies import longhorn_volumes_are_redundant, other_copies_still_exist, talos_has_the_backups
 from portkey_migrate.machines.talos.steps import ApplyConfig, ReplaceK3s
@@ -71,7 +71,7 @@ def test_app_that_had_a_backup_needs_a_current_one_on_talos(tool, node):
     assert checked(*tool(OLD)).verdict == "block"
     assert checked(lines=[line]).verdict == "warn"
     passed = checked(*tool(TODAY))
-    assert (passed.verdict, passed.values.get(FOR_THE_QUESTION)) == ("ok", None)
+    assert (passed.verdict, passed.for_the_question) == ("ok", "")
 
 
 def test_remedy_makes_the_backup_on_talos():
@@ -87,7 +87,7 @@ def test_backup_that_an_earlier_release_has_not_recorded_is_found_on_k3s():
 def test_app_that_never_had_a_backup_is_named_in_the_question():
     result = talos_has_the_backups.run(before_erasure())
     assert result.verdict == "ok"
-    assert "Without the disk of metal2, the data of notes exists only on Talos" in result.values[FOR_THE_QUESTION]
+    assert "Without the disk of metal2, the data of notes exists only on Talos" in result.for_the_question
 
 
 @pytest.mark.parametrize(
@@ -104,7 +104,7 @@ def test_question_names_the_kept_files_of_the_node(sender, is_named):
     step = {"kind": "copy", "args": {"namespace": "notes", "claim": "data", "sender": sender, "copy": "last"}}
     row = SimpleNamespace(item={"do": "step", "step": step}, result=ok(kept="/kept", store="pm-kept-data"))
     result = talos_has_the_backups.run(before_erasure(on_k3s=[old_volume("kept", "pm-kept-data")], rows=[row]))
-    assert ("kept in PVC notes/pm-kept-data on K3s are erased with metal2" in result.values[FOR_THE_QUESTION]) == is_named
+    assert ("kept in PVC notes/pm-kept-data on K3s are erased with metal2" in result.for_the_question) == is_named
 
 
 @pytest.mark.parametrize(
@@ -140,7 +140,7 @@ def test_disk_is_not_erased_if_the_other_replica_has_failed_meanwhile(other, nod
     context.migration.reached = lambda subject, _: not subject.startswith("app/")
     context.subject = "node/metal2"
     result = other_copies_still_exist.run(context)
-    assert (result.verdict, OWNER_CAN_MEND in result.values) == (verdict, verdict == "block")
+    assert (result.verdict, bool(result.owner_can_mend)) == (verdict, verdict == "block")
     assert all("other-copies-still-exist" in step.required_checks for step in (ApplyConfig, ReplaceK3s))
 
 

@@ -6,7 +6,6 @@ import pytest
 
 from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Change, Observation
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, SEND_AGAIN
 from portkey_migrate.machines.drain import Drain
 from portkey_migrate.machines.recipes import convert
 from tests.machines.k3s.test_machine_data import context_of, run
@@ -33,12 +32,12 @@ def before_the_drain(objects, **plan):
 
 def test_machine_may_leave_while_others_have_healthy_replicas():
     result = before_the_drain([*TWO, replica("metal0")])
-    assert (result.verdict, result.values.get(FOR_THE_QUESTION)) == ("ok", None)
+    assert (result.verdict, result.for_the_question) == ("ok", "")
 
 
 def test_question_names_the_volumes_that_keep_one_replica():
     result = before_the_drain(TWO)
-    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("ok", "Without metal2, Longhorn has only one healthy replica of notes/data.")
+    assert (result.verdict, result.for_the_question) == ("ok", "Without metal2, Longhorn has only one healthy replica of notes/data.")
 
 
 @pytest.mark.parametrize("objects", AT_RISK.values(), ids=AT_RISK)
@@ -63,7 +62,7 @@ def test_last_replica_that_may_be_lost_blocks_until_longhorns_policy_lets_the_dr
     assert '{"value":"allow-if-replica-is-stopped"}' in result.fix
     policy = manifest("Setting.longhorn.io/longhorn-system/node-drain-policy", value="allow-if-replica-is-stopped")
     result = before_the_drain([*TWO[:2], policy], leave_behind={"claims": ["notes/data"]})
-    assert (result.verdict, "left behind" in result.values[FOR_THE_QUESTION]) == ("ok", True)
+    assert (result.verdict, "left behind" in result.for_the_question) == ("ok", True)
 
 
 @pytest.mark.parametrize("others", [1, 2])
@@ -83,7 +82,7 @@ def test_drain_waits_for_longhorn_and_then_evicts_its_pod(home, field, evicts):
     context, step = home.context(), Drain("source", "metal2")
     context.get = lambda _: Observation({"pods": [], "blocked": [], "ending": [], field: ["longhorn-system/engines"]})
     result = step.verify(Change(step.ref(context), {}, {"pods": []}), context)
-    assert (result.verdict, result.values.get(SEND_AGAIN, False)) == ("not-yet", evicts)
+    assert (result.verdict, result.send_again) == ("not-yet", evicts)
 
 
 def test_only_attacher_blocks_until_the_drain_has_begun(home):
@@ -103,7 +102,7 @@ def on_talos(home, objects, other_servers=()):
 def test_question_of_the_last_server_names_degraded_volumes_of_talos(home, risk):
     result = on_talos(home, AT_RISK[risk])
     assert result.verdict == "warn"
-    assert "a second healthy replica of notes/data" in result.values[FOR_THE_QUESTION]
+    assert "a second healthy replica of notes/data" in result.for_the_question
     assert on_talos(home, AT_RISK[risk], MACHINE.other_servers).verdict == "skip"
 
 

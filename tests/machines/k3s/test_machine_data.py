@@ -8,7 +8,6 @@ import yaml
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Volume
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.ways import COPY, REMOUNT
 from portkey_migrate.core.plan.entries.migration import LeaveBehindEntry
 from portkey_migrate.moves.registry import check_by_id
@@ -150,7 +149,7 @@ def test_data_blocks_until_the_plan_leaves_it_behind_as_the_advice_says(check, o
     advice = yaml.safe_load(refused.fix[refused.fix.index("leave-behind:") :])["leave-behind"]
     accepted = run(context_of(objects, leave_behind=LeaveBehindEntry.model_validate(advice).model_dump(by_alias=True)), check)
     assert accepted.verdict == "ok"
-    assert "left behind" in accepted.values[FOR_THE_QUESTION]
+    assert "left behind" in accepted.for_the_question
 
 
 @pytest.mark.parametrize("objects", HARMLESS.values(), ids=HARMLESS)
@@ -176,7 +175,7 @@ def test_volume_counts_as_saved_only_after_its_files_were_copied(all_at_once, st
 def test_question_names_the_apps_whose_way_back_leaves_with_the_machine():
     context = context_of([local("metal2")])
     context.migration.recorded, context.migration.reached = lambda _: inventory("local-path"), lambda *_: True
-    assert run(context).values[FOR_THE_QUESTION] == "Without the volumes on metal2, notes cannot return to K3s."
+    assert run(context).for_the_question == "Without the volumes on metal2, notes cannot return to K3s."
 
 
 def test_claim_that_got_another_volume_after_its_copy_is_not_saved():
@@ -189,7 +188,7 @@ def test_folder_that_an_app_leaves_behind_is_needed_until_the_app_has_moved():
     context = context_of([workload(folder("/cache"))], app_leaves=("/cache",))
     assert run(context).verdict == "block"
     context.migration.reached = lambda *_: True
-    assert "/cache of Deployment notes/web" in run(context).values[FOR_THE_QUESTION]
+    assert "/cache of Deployment notes/web" in run(context).for_the_question
 
 
 def test_app_that_cannot_move_is_named_beside_its_data():

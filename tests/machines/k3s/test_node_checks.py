@@ -17,7 +17,6 @@ from portkey_migrate.core.model import Cluster as PlannedCluster
 from portkey_migrate.core.model.findings import Acceptance
 from portkey_migrate.core.model.inventory import Database
 from portkey_migrate.core.model.plan import Selector
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.plan.times import parse_window
 from portkey_migrate.inspection.assignment.pods import interrupted_apps
 from portkey_migrate.inspection.nodes.placement import quantity, requests_of
@@ -313,7 +312,7 @@ def test_database_must_keep_a_node(home: Home, selector: dict[str, str], verdict
 
 
 def test_question_before_a_drain_names_the_apps_that_it_interrupts(home: Home) -> None:
-    assert "Requests to jellyfin can fail" in check_by_id("pods-fit-on-other-nodes").run(with_jellyfin(home)).values[FOR_THE_QUESTION]
+    assert "Requests to jellyfin can fail" in check_by_id("pods-fit-on-other-nodes").run(with_jellyfin(home)).for_the_question
 
 
 def test_pods_may_wait_when_all_apps_and_users_have_left_k3s(home: Home) -> None:

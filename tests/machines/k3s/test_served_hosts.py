@@ -3,7 +3,6 @@
 import pytest
 import yaml
 
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from tests.machines.k3s.test_machine_data import run
 from tests.machines.k3s.three_servers import Home
 from tests.support.fake_cluster import all_objects
@@ -46,7 +45,7 @@ def check(on_k3s, on_talos=(), leave_behind=None, unread=None):
 def test_route_may_end_if_talos_serves_its_host(route, backend):
     result = check([*backend, route], [*backend, INGRESS])
     assert result.verdict == "ok"
-    assert result.values[FOR_THE_QUESTION].startswith("Both clusters serve ui.example.")
+    assert result.for_the_question.startswith("Both clusters serve ui.example.")
 
 
 @each_route

@@ -10,7 +10,6 @@ from portkey_migrate.core.items import Confirm, Question
 from portkey_migrate.core.model import Cluster, MachineSettings, Node, NodeInventory, Plan
 from portkey_migrate.core.model.boards import board_of
 from portkey_migrate.core.model.hardware import Disk, Hardware
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.talos_settings import plan_problems
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.machines import recipes
@@ -138,7 +137,7 @@ def test_questions_name_a_medium_from_which_the_board_starts(board, medium):
     planned = node(board=board)
     on_nvme = Hardware(disks=(Disk("/dev/nvme0n1", 500 * 10**9, has_k3s=True),))
     result = boards.card_to_prepare(planned, plan_with(planned), on_nvme)
-    assert f"a new {medium} of at least 440 GB" in result.values[FOR_THE_QUESTION]
+    assert f"a new {medium} of at least 440 GB" in result.for_the_question
     assert ("For a smaller card, set the node's `disk`" in result.fix) == ("card" in medium)
     assert "SSD" not in boards.card_to_prepare(planned, plan_with(planned), OLD).fix
     (swap,) = recipes.start_in_maintenance(planned, NodeInventory("pi", "192.168.1.5", hardware=on_nvme))

@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import MachineSettings, Node, NodeInventory
 from portkey_migrate.core.model.hardware import Disk, Hardware, Link
-from portkey_migrate.core.model.results import OWNER_CAN_MEND, ok
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.machines.talos.checks import machine_is_in_maintenance
 from portkey_migrate.machines.talos.installation import installer_fits_the_machine
 from portkey_migrate.machines.talos.replanning import replanned
@@ -76,7 +76,7 @@ def test_conversion_that_has_begun_waits_for_an_installer_that_works_with_uefi(h
         context.migration.passed_entry_check = lambda *_: ok(value="uefi")
         return installer_fits_the_machine(context)
 
-    assert (result("v1.14.1").verdict, result("v1.14.1").values[OWNER_CAN_MEND]) == ("block", True)
+    assert (result("v1.14.1").verdict, result("v1.14.1").owner_can_mend) == ("block", True)
     assert result("v1.14.9").passes
 
 
@@ -84,6 +84,6 @@ def test_board_with_another_mac_address_waits_for_the_printed_line(home):
     context = context_with(home, board="rock64")
     context.plan = replace(home.plan, nodes={**home.plan.nodes, "metal1": context.node})
     result = machine_is_in_maintenance(context)
-    assert (result.verdict, result.values[OWNER_CAN_MEND]) == ("block", True)
+    assert (result.verdict, result.owner_can_mend) == ("block", True)
     assert f'mac: "{home.macs[107]}"' in [fix.to_copy for fix in result.fixes]
     assert machine_is_in_maintenance(context_with(home, board="rock64", mac=home.macs[107])).verdict == "ok"

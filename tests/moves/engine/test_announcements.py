@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from portkey_migrate.core.model.results import VOLUME_MACHINES
+from portkey_migrate.core.model.shown_details import OldVolumes
 from portkey_migrate.journal import read
 from portkey_migrate.journal.expected_downtime import expected_downtimes
 from tests.releases import outcomes, replay
@@ -33,6 +33,6 @@ def test_killed_move_is_no_basis_and_a_whole_rollback_is(tmp_path):
         outcomes.run(operator, "advance", "app", "photos", "--to", "protected")
         assert not plan_has_downtime()
         assert rollback_basis() == "estimate"
-        assert ["attic"] in [record.result.values.get(VOLUME_MACHINES) for record in past().check_records]
+        assert OldVolumes(["attic"]) in [OldVolumes.of(record.result) for record in past().check_records]
         outcomes.run(operator, "rollback", "app", "photos")
         assert rollback_basis() == "last time"

@@ -162,10 +162,10 @@ def progress_of(context: Context, application: Object) -> CheckResult:
     status, operation = value_at(application, "status.sync.status"), value_at(application, "status.operationState") or {}
     # Without `prune`, an object that has left Git keeps the Application out of sync.
     if status == "Synced" or {resource.get("status") or "Synced" for resource in in_git(application)} == {"Synced"}:
-        return ok("automatic sync is on and the app is in sync", sync=status, cluster="target")
+        return ok("automatic sync is on and the app is in sync", value=status, cluster="target")
     if differing := _differing_after_sync(application):
         what = f"Argo CD has synced Application {application['metadata']['name']}, and still shows a difference in {listed(differing)}"
-        return warn(what, "if Talos or a controller sets these fields, add them to `ignoreDifferences`", sync=status, cluster="target")
+        return warn(what, "if Talos or a controller sets these fields, add them to `ignoreDifferences`", value=status, cluster="target")
     is_retrying = operation.get("phase") == "Running" and "Retrying attempt" in operation.get("message", "")
     error = operation["message"] if is_retrying else _condition(application, "SyncError")
     return _failure(context, application, error) if error else _waiting(application, f"is {status}")

@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.reading import read_assignment
@@ -110,7 +110,7 @@ def _sets_tolerate(context: Context) -> CheckResult:
         else:
             reverting.append(f"ApplicationSet {name} on {CLUSTERS[side]} reverts a sync pause within 40 ms")
             fixes.append(_COMMIT if value_at(owner, "spec.ignoreApplicationDifferences") is None else _COMMIT_TO_LIST)
-    values = {"value": len(reverting), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(reverting), "threshold": 0, "cluster": "both"}
     if reverting:
         return block("; ".join(dict.fromkeys(reverting)), [*dict.fromkeys(fixes)], **values)
     return ok("; ".join(dict.fromkeys(tolerated)), **values)
@@ -128,7 +128,7 @@ def target_gitops_is_paused(context: Context) -> CheckResult:  # noqa: PLR0911 (
         return skip("Talos gets the app from its platform, not from an Application", cluster="target")
     if not inventory_of(context).applications:
         return skip("no Application deploys the app", cluster="target")
-    values = {"threshold": "off", "cluster": "target"}
+    values: Marks = {"threshold": "off", "cluster": "target"}
     for name, application in _applications(context, "target").items():
         if application is None and (task := task_for_method(context.tasks_ahead, COPY_APPLICATIONS)):
             return pending(task, f"Application {name} is not on Talos")
@@ -181,7 +181,7 @@ def gitops_stays_paused(context: Context) -> CheckResult:
             )
         first_seen.setdefault((side, name), began)
     seconds = began - max(first_seen.values())
-    values: dict[str, Any] = {"value": round(seconds, 1), "threshold": _PAUSE_CONFIRMED_AFTER, "cluster": "both"}
+    values: Marks = {"value": round(seconds, 1), "threshold": _PAUSE_CONFIRMED_AFTER, "cluster": "both"}
     if seconds < _PAUSE_CONFIRMED_AFTER:
         return not_yet(f"paused for {seconds:.1f} s", waits_for="a possible revert by the ApplicationSet", **values)
     return ok(f"sync stayed paused for {seconds:.1f} s", **values)
@@ -234,7 +234,7 @@ def _differences(context: Context, name: str, application: Mapping[str, Any]) ->
         created = [f"{ref.kind} {ref.name}" for ref in refs if on_target[ref] is None]
         refs = [ref for ref in refs if on_target[ref] is not None and not _is_ours(ref, on_target[ref], inventory)]
     foreign = sorted(f"{ref.kind} {ref.name}" for ref in refs)
-    values = {"value": len(foreign), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(foreign), "threshold": 0, "cluster": "target"}
     look = f"look at the diff of Application {name} in Argo CD on Talos"
     if foreign:
         remedy = f"{look}, then commit the wanted values"

@@ -178,7 +178,7 @@ class StagedSync(Step):
         # Argo CD can report success without having created the objects.
         if missing := [str(ref) for ref in map(_ref, self._staged(context)) if not _exists(ref, context)]:
             return block(f"Argo CD reports a successful sync, but these objects are missing: {', '.join(missing)}")
-        return ok(f"synced at {observed.get('revision', '')}", revision=observed.get("revision"))
+        return ok(f"synced at {observed.get('revision', '')}")
 
     def _tracked(self, resource: dict[str, Any]) -> Fields:
         """The annotation of an object that Argo CD has created for this Application."""

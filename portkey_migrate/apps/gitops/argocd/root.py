@@ -18,7 +18,7 @@ from portkey_migrate.apps.gitops.argocd.applications import (
 from portkey_migrate.apps.gitops.engine import folder_request
 from portkey_migrate.apps.gitops.folder import MARKER_FILE, ROOT
 from portkey_migrate.core.cluster.conditions import condition_of
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import CommitOfTalosFolder, Fix
@@ -121,7 +121,7 @@ def _has_adopted(context: Context, application_set: Object) -> CheckResult:
     generated = {found["metadata"]["name"] for found in applications if generator_of(found) == name}
     if not error or not generated.issuperset(application_sets.to_adopt(application_set)):
         what = f"ApplicationSet {name} does not manage all its Applications yet"
-        return not_yet(what, context.application("target", ""), "Argo CD", cluster="target", **{RETRY_AFTER: 2.0})
+        return not_yet(what, context.application("target", ""), "Argo CD", cluster="target", retry_after=2.0)
     return ok()
 
 

@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import CLUSTERS, Fields, Member, Ref, contains, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.deployers import deployer_of
@@ -145,7 +145,7 @@ def flux_can_resume(context: Context) -> CheckResult:
     if not (needs := _needs_are_met(context)).passes:
         return needs
     changed, changed_on_both = _changed_copies(context)
-    values = {"value": len(changed), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(changed), "threshold": 0, "cluster": "target"}
     if changed:
         fix = "undo the change on Talos. To keep it, commit it in Git and make it on K3s too"
         return block(f"Flux would change {', '.join(changed)}", fix, **values)

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.fence import MakeFencePolicy
 from portkey_migrate.apps.fence_policy import BINDING, cel_literal
 from portkey_migrate.apps.gitops.pins.in_git import DIGESTS_IN_GIT, pins_of
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, unflatten, value_at
@@ -76,7 +76,7 @@ class BindDigestPolicy(MakeDigestPolicy):
             return super().verify(change, context)
         for ref, fields in self._unpinning(context):
             if not kube_of(context, self.side).refusal_of_patch(ref, unflatten(fields)):
-                return not_yet(f"{ref.kind} {ref.name} can still lose its digests", None, "the admission policy", **{RETRY_AFTER: 0.5})
+                return not_yet(f"{ref.kind} {ref.name} can still lose its digests", None, "the admission policy", retry_after=0.5)
         return ok("the pinned digests cannot be removed (checked with a dry run)")
 
 

@@ -5,15 +5,16 @@ A failure of the restart is recorded as a warning, so that the recipe goes on to
 
 import json
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.gitops.pins.in_git import differs_from_git, member_at, pins_to_remove
 from portkey_migrate.apps.workloads.images import PinImages
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import REPLICAS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.changes import annotation_path
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Details, Marks, block, not_yet, ok, warn
 from portkey_migrate.core.text import count
 from portkey_migrate.inspection.workloads.images import changed_images, digest, digests_of, images_of, tag_of
 from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain
@@ -24,22 +25,25 @@ _STRATEGY = ("spec.strategy.type", "spec.strategy.rollingUpdate")
 _WITHOUT_DOWNTIME = ("RollingUpdate", {"maxSurge": 1, "maxUnavailable": 0})
 #: It holds the values of these fields while they are replaced, so that they also come back in the commit after a rollback.
 _OWN_STRATEGY = annotation_path("portkey-migrate.io/own-strategy")
-#: A value of a result: the key of the commit whose restart has failed.
-_FAILED_IN = "restart_failed_in"
 #: Seconds for which a Pod may take to start: the limit of the app's downtime, within these bounds.
 _SHORTEST_PATIENCE, _LONGEST_PATIENCE = 300.0, 1800.0
 _MARGIN = 90.0  # seconds by which a step gives up before its time-out would stop the commit
-_LOOK_AGAIN = {RETRY_AFTER: 5.0}
+_LOOK_AGAIN: Marks = {"retry_after": 5.0}
+
+
+@dataclass(frozen=True)
+class _Failure(Details):
+    restart_failed_in: str  # the key of the commit
 
 
 def failed(why: str, context: Context) -> CheckResult:
-    return warn(why, **{_FAILED_IN: context.key})
+    return warn(why, details=_Failure(context.key))
 
 
 def failure_of_restart(context: Context, but: str = "") -> str:
     """Why the restart of this commit has failed; "" if it has not. `but`: a check that runs again, and replaces its earlier result."""
     results = (result for name, result in context.results.items() if name != but)
-    return next((str(result.message) for result in results if result.values.get(_FAILED_IN) == context.key), "")
+    return next((result.message for result in results if _Failure.of(result) == _Failure(context.key)), "")
 
 
 def rollout_of(context: Context, ref: Ref) -> CheckResult:
@@ -50,7 +54,7 @@ def rollout_of(context: Context, ref: Ref) -> CheckResult:
         return ok(f"{name} has no Pod to replace")
     watch = Ref("target", "Pod", ref.namespace, "")
     if not _is_observed(workload):
-        return not_yet(f"the controller of {name} has not seen its change", watch, "Pods to be ready", **{RETRY_AFTER: 0.5})
+        return not_yet(f"the controller of {name} has not seen its change", watch, "Pods to be ready", retry_after=0.5)
     pods = context.pods(ref)
     new = [pod for pod in pods if not _is_outdated(pod, ref.kind, workload)]
     ready = sum(map(is_ready, new))
@@ -172,7 +176,7 @@ class PinImagesBack(UnpinImages):
             return ok("it keeps its images")
         has_failed_pods = value_at(workload, _OWN_STRATEGY) and any(_is_outdated(pod, self.workload, workload) for pod in context.pods(change.ref))
         if has_failed_pods or not _is_observed(workload):
-            return not_yet("its failed Pods have not ended", Ref("target", "Pod", self.namespace, ""), "Pods to end", **{RETRY_AFTER: 1.0})
+            return not_yet("its failed Pods have not ended", Ref("target", "Pod", self.namespace, ""), "Pods to end", retry_after=1.0)
         return ok("it has its digests again")
 
 

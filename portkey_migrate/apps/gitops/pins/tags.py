@@ -1,6 +1,7 @@
 """Lets a kubelet of Talos pull the tags in Git, before a Pod of the app does. Only it has the mirrors, logins and certificates of a pull."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from portkey_migrate.apps.gitops.pins.in_git import keep_digests, member_at, pins_to_remove
 from portkey_migrate.apps.pods.helper_starts import LONGEST_PULL
@@ -10,14 +11,18 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Ref
-from portkey_migrate.core.model.results import TAKEN_BACK, CheckResult, block, ok
+from portkey_migrate.core.model.results import CheckResult, Details, block, ok
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
 from portkey_migrate.inspection.workloads.images import digest, digests_of, short_reference, tag_of
 
-#: Values of the result of `ResolveTags`: tag → the digest that the node has got for it, and why it has got none.
-_DIGESTS, _PROBLEM = "digests_of_tags", "pull_problem"
 _SHOWN = len("sha256:") + 12
+
+
+@dataclass(frozen=True)
+class _Pulls(Details):
+    digests_of_tags: Mapping[str, str] = field(default_factory=dict)  # that the node has got
+    pull_problem: str | None = None  # why it has got none
 
 
 class ResolveTags(MakePlaceholder):
@@ -51,7 +56,7 @@ class ResolveTags(MakePlaceholder):
         if pod is None:
             return _unresolved(self._admitted_pod(context)[1] or f"Pod {change.ref.name} was deleted")
         if has_its_images(pod):
-            return ok(f"node {pod['spec']['nodeName']} has pulled its tags", **{_DIGESTS: digests_of([pod])})
+            return ok(f"node {pod['spec']['nodeName']} has pulled its tags", details=_Pulls(digests_of([pod])))
         problem = problem_of(pod, change.ref, context)
         waited = context.seconds_since(f"{'problem' if problem else 'pull'} of {pod['metadata']['uid']}")
         if waited > (LASTING if problem else LONGEST_PULL):
@@ -60,7 +65,7 @@ class ResolveTags(MakePlaceholder):
 
 
 def _unresolved(why: str) -> CheckResult:
-    return ok("its tags were not pulled", **{_PROBLEM: why})
+    return ok("its tags were not pulled", details=_Pulls(pull_problem=why))
 
 
 def _policy(container: Spec, node: str, context: Context) -> str:
@@ -95,18 +100,19 @@ def tags_have_not_moved(context: Context) -> CheckResult:
             problems += found
             fixes += keep_digests(context, member)
     if problems:
-        return block("; ".join(problems), fixes, cluster="target", **{TAKEN_BACK: "The app was not restarted, and keeps its pinned images."})
+        return block("; ".join(problems), fixes, cluster="target", taken_back="The app was not restarted, and keeps its pinned images.")
     return ok("each tag points to the image that runs", cluster="target")
 
 
 def _problems(member: Member, result: CheckResult, context: Context) -> Iterator[str]:
     """A node reports any of the digests under which it knows an image, so the one that it reports for the app's Pods counts too."""
     name = f"{member.kind} {member.name}"
-    pulled = result.values.get(_DIGESTS, {})
+    pulls = _Pulls.required(result)
+    pulled = pulls.digests_of_tags
     running = digests_of(context.pods(member.ref("target")))
     for pin in pins_to_remove(context, member):
         tag = tag_of(pin)
         if tag not in pulled:
-            yield f"it is unknown which image {name} would get for {tag}: {result.values.get(_PROBLEM, 'the node reports no digest')}"
+            yield f"it is unknown which image {name} would get for {tag}: {pulls.pull_problem or 'the node reports no digest'}"
         elif pulled[tag] not in (digest(pin), running.get(pin)):
             yield f"the commit would upgrade {name}: it runs {digest(pin)[:_SHOWN]}, but {tag} now points to {pulled[tag][:_SHOWN]}"

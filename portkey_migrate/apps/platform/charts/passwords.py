@@ -1,6 +1,7 @@
 """Keeps the passwords that a chart generates. Most charts keep a Secret that exists, and any other gets the values of K3s back afterwards."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
@@ -15,7 +16,7 @@ from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, escape_key
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
-from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.model.results import CheckResult, Details
 from portkey_migrate.core.model.tasks import CopiedObjects, OwnCommand, Words
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.inspection.assignment.deployers import Deployers
@@ -25,8 +26,10 @@ from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.objects.writers import is_credential
 from portkey_migrate.systems import helm
 
-#: A value of a result: the keys that had the values of K3s before Helm ran.
-_EQUAL = "equal"
+
+@dataclass(frozen=True)
+class _Seeded(Details):
+    equal: Sequence[str]  # the keys that had the values of K3s before Helm ran
 
 
 class SeedForChart(StepOnSecret, CopyOfTask):
@@ -47,7 +50,7 @@ class SeedForChart(StepOnSecret, CopyOfTask):
     def verify(self, change: Change, context: Context) -> CheckResult:
         on_k3s, on_talos = (_data(self.key, side, context) for side in ("source", "target"))
         result = super().verify(change, context)
-        return result.changed(values={**result.values, _EQUAL: [name for name in on_k3s if on_talos.get(name) == on_k3s[name]]})
+        return result.having(details=_Seeded([name for name in on_k3s if on_talos.get(name) == on_k3s[name]]))
 
 
 class RestorePasswords(Step):
@@ -72,8 +75,8 @@ class RestorePasswords(Step):
             return None
         key = ObjectKey("Secret", self.namespace, self.secret)
         on_k3s = _data(key, "source", context)
-        seeded = context.results.get(SeedForChart(self.namespace, self.secret, "").name)
-        changed = [name for name in (seeded.values[_EQUAL] if seeded else ()) if name in on_k3s and observed.object["data"].get(name) != on_k3s[name]]
+        seeded = _Seeded.of(context.results.get(SeedForChart(self.namespace, self.secret, "").name))
+        changed = [name for name in (seeded.equal if seeded else ()) if name in on_k3s and observed.object["data"].get(name) != on_k3s[name]]
         generated = self._generated(key, context) if changed else set()
         return {f"data.{escape_key(name)}": on_k3s[name] for name in changed if name in generated}
 

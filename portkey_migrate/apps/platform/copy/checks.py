@@ -64,7 +64,7 @@ def platform_can_be_copied(context: Context) -> CheckResult:
         results += conflicts(fates, read_cluster(context, "target"), context)
     copied = [component for component in fates.components if component.way is Way.COPIED]
     result = worst_of(results, ok(f"{count(len(copied), 'component')} and {count(len(fates.to_copy), 'object')} can be copied"))
-    return result.changed(values={**result.values, "cluster": "source"})
+    return result.having(cluster="source")
 
 
 def _undecided(fates: Fates) -> Iterator[CheckResult]:

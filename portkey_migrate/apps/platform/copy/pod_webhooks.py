@@ -2,7 +2,7 @@
 
 from portkey_migrate.apps.copies.copying import StepOnTalos
 from portkey_migrate.apps.objects.health import subject_of_the_platform
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
@@ -44,7 +44,7 @@ class AwaitPodWebhooks(StepOnTalos):
         what = f"the webhook {webhook['name']} for Pods does not answer on Talos: {why}"
         look = Fix(to_copy=KUBECTL.line(context, "target", value_at(webhook, "clientConfig.service.namespace") or "", "get", "pods"))
         finding = report(context, "unhealthy", [f"{self.object_kind}/{self.object}"], what, look, subject=subject_of_the_platform(context.plan))
-        return finding if finding.passes else not_yet(what, None, "the webhook", **{RETRY_AFTER: 1.0}).changed(fix=finding.fixes)
+        return finding if finding.passes else not_yet(what, None, "the webhook", retry_after=1.0).changed(fix=finding.fixes)
 
 
 def _is_served_on_k3s(webhook: Object, context: Context) -> bool:

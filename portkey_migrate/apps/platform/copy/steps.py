@@ -12,7 +12,7 @@ from portkey_migrate.apps.local_time.copies import zone_of_schedule
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.ownership import ReturnFields
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.managed_fields import paths_in
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, LAST_APPLIED, MADE_BY_FIELD, MARK_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, pod_spec
@@ -257,7 +257,7 @@ class AwaitPods(_Await):
             return report(context, "unhealthy", [name], f"{name} runs on K3s, and does not start on Talos: {why}", looks, subject=subject)
         what = f"{name} has no ready Pod yet{f': {why}' if why else ''}"
         fix = report(context, "unhealthy", [name], what, looks, subject=subject).fixes
-        return not_yet(what, Ref("target", self.object_kind, self.namespace, ""), "its Pods", **{RETRY_AFTER: 2.0}).changed(fix=fix)
+        return not_yet(what, Ref("target", self.object_kind, self.namespace, ""), "its Pods", retry_after=2.0).changed(fix=fix)
 
     def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
         return log_excerpts(context, change.ref, context.pods(change.ref))
@@ -291,5 +291,5 @@ class AwaitWebhooks(_Await):
         except Unreachable as error:
             if not error.fails_alone:
                 raise
-            return not_yet(f"a webhook for {short_kind(self.key)} does not answer yet: {error.why}", None, "the webhook", **{RETRY_AFTER: 1.0})
+            return not_yet(f"a webhook for {short_kind(self.key)} does not answer yet: {error.why}", None, "the webhook", retry_after=1.0)
         return ok("its webhooks answer")

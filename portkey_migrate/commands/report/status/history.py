@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
 from portkey_migrate.core.hints import arguments
+from portkey_migrate.core.model.shown_details import ConnectionCount
 from portkey_migrate.core.text import count, duration
 from portkey_migrate.journal import outages, waits
 from portkey_migrate.journal.rows import CheckRecord
@@ -72,7 +73,7 @@ class History(NamedTuple):
         move, moves = entry.move.transition, [one.move.transition for one in self.entries if one.move is not None and one.subject == entry.subject]
         ended = (one.seconds() for one in outages.outages(moves) if one.until and move.begun < one.until <= (move.ended or one.until))
         counted = waits.counted(move, moves, chain.from_iterable(one.move.rows for one in self.entries if one.move is not None))
-        if counted.values["given_up"] is not None:
+        if ConnectionCount.required(counted).given_up is not None:
             return [f"Was down {duration(seconds)}; {counted.message}." for seconds in ended]
         return [f"{'. '.join([f'Was down {duration(seconds)}', *words.over_the_wait(seconds, limit)])}; {counted.message}." for seconds in ended]
 

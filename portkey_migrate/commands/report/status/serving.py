@@ -6,6 +6,7 @@ from datetime import datetime, tzinfo
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.core.model.shown_details import UsedNodes
 from portkey_migrate.core.model.tasks import NOWHERE
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import outages
@@ -64,7 +65,8 @@ def _end(snapshot: Any, app: str, answer: WayBack, guard: GuardRecord | None) ->
 def source_node(rows: Sequence[Any]) -> str:
     """The nodes on K3s that last had the app's images open, as text; "" if no check recorded them."""
     checked = [row for row in rows if row.item.get("effect") == "one-writer:source" and row.done_at is not None and row.result is not None]
-    return listed([str(node) for node in checked[-1].result.values.get("nodes") or ()]) if checked else ""
+    used = UsedNodes.of(checked[-1].result) if checked else None
+    return listed(used.nodes) if used else ""
 
 
 def _left_at(snapshot: Any, node: Any) -> datetime:

@@ -10,7 +10,7 @@ from portkey_migrate.core.errors import NotVerified, Usage
 from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.items import Confirm, Item
 from portkey_migrate.core.model import NodeInventory
-from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block
+from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.encryption import PASSPHRASE_FILE
 from portkey_migrate.journal.rows import Transition
@@ -96,7 +96,7 @@ class Erasures:
 
 def _mendable(what: str, *fix: Fix) -> CheckResult:
     """A conversion that has begun waits for the operator, and is not rolled back."""
-    return block(what, fix, **{OWNER_CAN_MEND: True})
+    return block(what, fix, owner_can_mend=True)
 
 
 def _decline() -> NoReturn:

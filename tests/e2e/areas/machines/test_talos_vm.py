@@ -102,7 +102,7 @@ def test_talos_is_installed_on_the_chosen_disk_and_the_other_is_unchanged(vm, k3
     assert vm.drives[chosen.serial].partition_names()[:5] == ["EFI", "BIOS", "BOOT", "META", "STATE"]
 
     vm.start_from_disk(chosen.serial)
-    assert wait_for_check(move, "talos-runs-from-its-disk").values["disk"] == "sda"
+    assert wait_for_check(move, "talos-runs-from-its-disk").message.endswith("which Talos calls sda")
     vm.stop()
     assert vm.drives[other.serial].checksum() == checksums[other.serial]
 

@@ -67,5 +67,3 @@ apps:
     calls: [{to: notes.notes.svc.cluster.local:80}]
     answers: {/: <title>Feeds</title>, /healthz: ok}
     users: {period: 2.0, path: /}
-
-operator: {approves: true, types: true}

@@ -100,5 +100,3 @@ git:
     vaultwarden:                             # its own repository, and no automatic restore (facts/volsync#restores-happen-once)
       backup: {repository: /repository/vaultwarden-talos}
       restore: false
-
-operator: {approves: true, types: true}

@@ -66,5 +66,3 @@ apps:
     users: {period: 1.0, path: /}
     env: {WIKI_URL: "http://wiki.wiki.svc.cluster.local/"}
     calls: [{to: wiki.wiki.svc.cluster.local:80}]
-
-operator: {approves: true, types: true}

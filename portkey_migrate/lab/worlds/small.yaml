@@ -41,5 +41,3 @@ apps:
 git:
   frozen: {alpha: {}, beta: {}}
   main: {alpha: {}, beta: {}}
-
-operator: {approves: true, types: true}

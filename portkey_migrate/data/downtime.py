@@ -20,7 +20,7 @@ from portkey_migrate.core.model.estimates import Estimate, Part, named
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import as_in_a_plan, count, duration
-from portkey_migrate.data.copy.copies import TIMED, Pass, copies_of
+from portkey_migrate.data.copy.copies import TIMED, Pass, copies_of, last_start
 from portkey_migrate.inspection.storage.postgres import seconds_to_shut_down
 
 # ---- the estimate ----
@@ -76,7 +76,7 @@ def _is_ready_since_a_restart(context: Context, pod: Mapping[str, Any]) -> bool:
     ready = _ready_since(pod)
     nodes = (node for node in context.list("source", "Node") if node["metadata"]["name"] == name)
     beside = (other for other in context.list("source", "Pod") if other["spec"].get("nodeName") == name)
-    old = (other for other in beside if _started_at(other) and _between(_started_at(other), ready) > _LONGEST_START)
+    old = (other for other in beside if last_start(other) and _between(last_start(other), ready) > _LONGEST_START)
     times = filter(None, map(_ready_since, (*nodes, *old)))
     return any(_between(time, ready) + _between(ready, time) <= _AFTER_A_RESTART for time in times)
 
@@ -85,15 +85,10 @@ def _ready_since(pod_or_node: Mapping[str, Any]) -> str:
     return condition_of(pod_or_node, "Ready").get("lastTransitionTime") or "" if condition_holds(pod_or_node, "Ready") else ""
 
 
-def _started_at(pod: Mapping[str, Any]) -> str:
-    """When its last container has started."""
-    return max((value_at(status, "state.running.startedAt") or "" for status in value_at(pod, "status.containerStatuses") or ()), default="")
-
-
 def _seconds_to_start(pod: Mapping[str, Any]) -> float | None:
     """Without the pulls of its images, which a move does ahead."""
     ready = _ready_since(pod)
-    started = _started_at(pod)
+    started = last_start(pod)
     if not ready or not started or _between(started, ready) > _LONGEST_START:
         return None
     runs = (value_at(status, "state.terminated") or {} for status in value_at(pod, "status.initContainerStatuses") or ())

@@ -295,7 +295,7 @@ class Copies(HelperPods):
     def _app_has_started_since(self, copy: Pass, sender: Mapping[str, Any]) -> bool:
         """A container keeps the folder that it has mounted. If somebody has replaced that folder, for a restore, the app now uses another one."""
         pods = (pod for pod in self.systems[copy.sender].list("Pod", copy.namespace)[0] if copy.claim in claims_of(pod))
-        return max(map(_last_start, pods), default="") > _last_start(sender) != ""
+        return max(map(last_start, pods), default="") > last_start(sender) != ""
 
     def _request(self, copy: Pass, move: str, sent: Fields, address: str, token: str) -> str:
         request = {"id": _request_id(copy, move, token), "to": address, **sent["request"]}
@@ -484,7 +484,7 @@ def _request_of(sender: Mapping[str, Any] | None) -> Mapping[str, Any]:
     return request
 
 
-def _last_start(pod: Mapping[str, Any]) -> str:
+def last_start(pod: Mapping[str, Any]) -> str:
     """When the youngest of its running containers has started; "" if none runs."""
     return max((value_at(status, "state.running.startedAt") or "" for status in value_at(pod, "status.containerStatuses") or ()), default="")
 

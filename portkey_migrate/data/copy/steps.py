@@ -70,7 +70,7 @@ class _Course:
     is_unheard: bool = False  # the latest look has found that the sender has to be reminded of the pass
 
 
-class _OfPass(Step):
+class OfPass(Step):
     verbs: ClassVar[tuple[str, ...]] = ()  # `CopyVolume` names the calls of all
     namespace: str
     claim: str
@@ -87,7 +87,7 @@ class _OfPass(Step):
         return Pass(self.namespace, self.claim, self.sender, self.copy)
 
 
-class CopyVolume(_OfPass):
+class CopyVolume(OfPass):
     """One pass of the copy of a volume. The pass `last` is made while the app is stopped, and ends when both volumes have the same files."""
 
     kind = "copy"
@@ -496,7 +496,7 @@ class CopyVolume(_OfPass):
         return f". If the volume on Talos is as it should be, confirm it: {command}"
 
 
-class KeepSender(_OfPass):
+class KeepSender(OfPass):
     """Lets the sender of a copy outlive the Pods of the app, which are stopped next. Until then it ends with them (`node_of_app`)."""
 
     kind = "keep-sender"
@@ -510,7 +510,7 @@ class KeepSender(_OfPass):
         return None if observed.object is None else {OWNERS: None}
 
 
-class EndCopy(_OfPass):
+class EndCopy(OfPass):
     """Deletes what the passes in one direction have created in both clusters, apart from the files."""
 
     kind = "end-copy"

@@ -106,14 +106,11 @@ class RemoveFolder(_OfOwnVolume):
     """Lets the provisioner delete a directory whose claim of ours is gone, unless it can be the last copy or any PersistentVolume uses it."""
 
     kind = "remove-folder"
+    batch = kind
     name_format = "{kind}:{volume_of_app}"
     verbs = ("get", "patch")
     timeout = 2 * _TO_BE_REMOVED
     keeps: str = ""  # what the directory has, if it is only to be named
-
-    @property
-    def batch(self) -> str:
-        return self.kind
 
     def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
         return []

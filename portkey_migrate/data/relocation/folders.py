@@ -147,21 +147,26 @@ class MakeOwnNamespace(Step):
         return {MADE_BY_FIELD: context.key, f"metadata.labels.{escape_key(ENFORCE)}": "baseline"}
 
 
-class ReachOldFolder(OfFolder):
-    """Creates a second volume for the old folder. It names the provisioner, which removes the folder when `migrate finish` allows that."""
+class _MakeForFolder(OfFolder):
+    """Creates an object of ours through which a copy reaches a folder."""
 
-    kind = "old-folder-volume"
     verbs = ("create",)
-
-    def ref(self, context: Context) -> Ref:
-        folder = self.folder(context)
-        return Ref(folder.relocation.side, VOLUME, "", old_volume_of(folder.relocation, folder.volume))
 
     def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
         return []
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {MADE_BY_FIELD: context.key}
+
+
+class ReachOldFolder(_MakeForFolder):
+    """Creates a second volume for the old folder. It names the provisioner, which removes the folder when `migrate finish` allows that."""
+
+    kind = "old-folder-volume"
+
+    def ref(self, context: Context) -> Ref:
+        folder = self.folder(context)
+        return Ref(folder.relocation.side, VOLUME, "", old_volume_of(folder.relocation, folder.volume))
 
     def sent_only(self, context: Context) -> Fields:
         folder = self.folder(context)
@@ -180,21 +185,14 @@ class ReachOldFolder(OfFolder):
         return super().verify(change, context)
 
 
-class ClaimFolder(OfFolder):
+class ClaimFolder(_MakeForFolder):
     """Creates our claim for a folder. The new one gets its volume with the receiver of the copy. The claim ends with its namespace."""
 
     kind = "claim-folder"
-    verbs = ("create",)
     on_rollback = OnRollback.NOTHING
 
     def ref(self, context: Context) -> Ref:
         return self.folder(context).claim
-
-    def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
-        return []
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
         folder = self.folder(context)

@@ -8,12 +8,12 @@ from portkey_migrate.apps.pods.helper_pods import on_nodes
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side
+from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.copy.copies import LAST, Pass
-from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, OfPass
 from portkey_migrate.data.relocation.discovery import relocation_of
 from portkey_migrate.data.relocation.folders import Age, Folder
 from portkey_migrate.data.volumes.claims import CLAIM
@@ -24,14 +24,9 @@ def pass_into(folder: Folder, name: str) -> Pass:
     return Pass(sender.namespace, sender.name, "source", name, folder.claim.namespace, within=sender.system)
 
 
-class _BetweenFolders(Step):
+class _BetweenFolders(OfPass):
     """The fields that a pass within one cluster has in addition. `namespace` and `claim` are those of our claim for the sender's folder."""
 
-    namespace: str
-    claim: str
-    sender: Side
-    copy: str
-    qualified: bool = False
     within: str = ""
     receiver_namespace: str = ""
     volume: str = ""  # NAMESPACE/NAME of the app's claim

@@ -47,10 +47,7 @@ class SwitchFence(LabelFence):
     """Closes or opens the fence. The label of the first of these steps is removed again by its undo."""
 
     kind = "switch-fence"
-
-    @property
-    def effect(self) -> str:
-        return ""
+    effect = ""
 
     def sent_only(self, context: Context) -> Fields:
         return {}
@@ -67,25 +64,19 @@ class EndUsers(OfRelocation):
     """Deletes the Pods of one namespace that mount the claims, and waits until none can write."""
 
     kind = "end-claim-users"
+    batch = kind
     name_format = "{kind}:{namespace}"
     timeout = 300.0
+    effect = "stops:machine"
     retry = Retry.IN_PARTS
     on_rollback = OnRollback.NOTHING
     namespace: str
     only_waits: bool = False  # for the Pods that were deleted before: they still write, and are replaced as soon as the fence opens
 
     @property
-    def effect(self) -> str:
-        return "stops:machine"
-
-    @property
     def takes_back(self) -> str:
         """After a late deletion, an open fence would admit a new Pod while the old one still writes."""
         return self.name
-
-    @property
-    def batch(self) -> str:
-        return self.kind
 
     def ref(self, context: Context) -> Ref:
         relocation = relocation_of(context)
@@ -112,16 +103,13 @@ class RestartWorkload(OfRelocation):
     kind = "restart-workload"
     name_format = "{kind}:{workload}/{namespace}/{member}"
     timeout = 300.0
+    effect = "starts:machine"
     pod_start = PodStart.TOGETHER
     on_rollback = OnRollback.NOTHING
     workload: str  # its kind
     namespace: str
     member: str
     waits: bool = True  # False: the operator has given up a rollback, which has to end also if the app does not start
-
-    @property
-    def effect(self) -> str:
-        return "starts:machine"
 
     def ref(self, context: Context) -> Ref:
         return Ref(relocation_of(context).side, self.workload, self.namespace, self.member)
@@ -182,7 +170,4 @@ class KeepFenceOpen(ReleaseFence):
     """Lets the app start also without the label. It is the first step after users are served again, so no failure is rolled back from here on."""
 
     kind = "keep-fence-open"
-
-    @property
-    def switchover(self) -> bool:
-        return True
+    switchover = True

@@ -19,21 +19,14 @@ class SwitchVolume(OfFolder):
     """Replaces the app's PersistentVolume by an equal one for this folder. The provisioner later deletes the folder that the volume names."""
 
     kind = "switch-volume"
+    batch = kind
+    required_checks = ("claims-keep-their-volumes",)  # the provisioner deletes the folder of a volume whose claim is gone
     retry = Retry.IN_PARTS
     on_rollback = OnRollback.NOTHING
 
     @property
     def takes_back(self) -> str:
         return replace(self, age="new").name if self.age == "old" else ""
-
-    @property
-    def batch(self) -> str:
-        return self.kind
-
-    @property
-    def required_checks(self) -> tuple[str, ...]:
-        """The provisioner deletes the folder of a volume whose claim is gone."""
-        return ("claims-keep-their-volumes",)
 
     def ref(self, context: Context) -> Ref:
         return replace(self.folder(context).volume_of_app, kind=volume_place.KIND)
@@ -73,11 +66,8 @@ class BindAgain(OfFolder):
     """Annotates a claim that has lost its volume for a moment. The binder would see it only in its next round, up to 15 s later."""
 
     kind = "bind-again"
+    batch = kind
     on_rollback = OnRollback.NOTHING
-
-    @property
-    def batch(self) -> str:
-        return self.kind
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.folder(context).relocation.side, CLAIM, self.namespace, self.claim)

@@ -174,10 +174,7 @@ class MakeFolderClaim(MakeFolderVolume):
     """Creates the claim for that volume. It has the name of the claim on Talos, so a definition of the app that names it works on both."""
 
     kind = "folder-claim"
-
-    @property
-    def batch(self) -> str:
-        return self.kind
+    batch = kind
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "PersistentVolumeClaim", self.namespace, self._volume(context).claim)

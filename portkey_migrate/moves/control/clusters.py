@@ -148,8 +148,8 @@ class Pins(System):
     """
 
     def __init__(self, journal: Any, clock: Clock, created: Callable[[], Mapping[str, Any]]) -> None:
-        """`created`: asks the cluster that `migrate` has created for its identity."""
-        self._journal, self._clock, self._created = journal, clock, created
+        """`created`: asks the cluster that `migrate` has created for the fields of its pin: uid, ca, context, server, version and verified."""
+        self._journal, self._clock, self.created = journal, clock, created
 
     def read(self, ref: Ref) -> Observation:
         pin = self._journal.pins().get(ref.name)
@@ -170,10 +170,6 @@ class Pins(System):
                 return ""
             case _:
                 raise SendRefused(_CONFLICT, "Conflict", f"another cluster is pinned as the {change.ref.name}; see: migrate pin")
-
-    def created(self) -> Mapping[str, Any]:
-        """The fields for a pin of the cluster that `migrate` has created: uid, ca, context, server, version and verified."""
-        return self._created()
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         return [["migrate", "pin"]]

@@ -37,7 +37,6 @@ from portkey_migrate.moves.control import failed_moves
 from portkey_migrate.moves.control.exposed_routes import ExposedRoutes
 from portkey_migrate.moves.control.relocation_rollbacks import RelocationRollbacks
 from portkey_migrate.moves.control.repetitions import Repetition, changed_installation, repetitions_before
-from portkey_migrate.moves.control.rollback_kind import RollbackFacts, RollbackKind, rollback_kind
 from portkey_migrate.moves.conversions import changed_machines
 from portkey_migrate.moves.conversions.machine_advice import add_advice_about_machines
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
@@ -290,24 +289,19 @@ class Transitions:
         postponed = rows_to_complete(self.subjects.journal, subject.id)
         may_waive = bool(self.waiver.option) and [*goals] == [life.rollback_state] and purpose is not Purpose.COMPLETES
         needs = self.execution.rollback_needs(subject) if may_waive or postponed else None  # it connects to the clusters
-        facts = RollbackFacts(is_open=unfinished is not None)
+        back: Complete | Waive
         if needs is not None and postponed:
-            facts = facts._replace(has_postponed_rows=True, talos_is_still_off=self.waiver.talos_is_off and not target_has_ended(needs.context))
-        elif needs is not None:
-            changes_a_row = self._waiver_changes_a_row(subject, unfinished, needs, among_others=among_others)
+            if self.waiver.talos_is_off and not target_has_ended(needs.context):
+                return None  # the postponed rows still cannot run
+            back = Complete(life, subject, "", self.execution, self._park_rollback, Purpose.COMPLETES, needs, postponed)
+        elif needs is not None and self._waiver_changes_a_row(subject, unfinished, needs, among_others=among_others):
             # A statement that was made while the API server answered has postponed only the rows that need the machine.
             can_do_more = self.waiver.talos_is_off and "target" not in needs.context.identity
-            facts = facts._replace(waiver_changes_a_row=changes_a_row, waiver_is_repeated=purpose is self.waiver.reason and not can_do_more)
-        back: Complete | Waive
-        match rollback_kind(facts):
-            case RollbackKind.COMPLETE if needs is not None:
-                back = Complete(life, subject, "", self.execution, self._park_rollback, Purpose.COMPLETES, needs, postponed)
-            case RollbackKind.WAIVE if needs is not None:
-                back = Waive(life, subject, life.rollback_state, self.execution, self._park_rollback, self.waiver.reason, needs, self.waiver)
-            case RollbackKind.RESUME if unfinished is not None:
+            if unfinished is not None and purpose is self.waiver.reason and not can_do_more:
                 return self._resume_rollback(subject, unfinished)
-            case _:
-                return None
+            back = Waive(life, subject, life.rollback_state, self.execution, self._park_rollback, self.waiver.reason, needs, self.waiver)
+        else:
+            return None if unfinished is None else self._resume_rollback(subject, unfinished)
         self.fire_rollback(back)
         return back.transition
 

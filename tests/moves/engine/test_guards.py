@@ -105,6 +105,7 @@ def test_each_required_guard_stops_its_transition(arrow):
 def checks_that_code_runs(repo):
     """Those that a recipe, a step, the engine or `done-when:` in the example names, and those of tasks."""
     files = [file for file in (repo / "portkey_migrate").rglob("*.py") if not {"state_machines", "lab", "report"} & {*file.parts}]
+    files.remove(repo / "portkey_migrate/moves/earlier_releases/checks.py")  # it adapts the checks that it names, and runs none
     named = {text for file in files for text in re.findall(r'"([a-z0-9-]+)"', file.read_text())}
     done_when = "".join(line for file in (repo / "phases").glob("*.yaml") for line in file.read_text().splitlines() if line.startswith("done-when"))
     named |= set(re.findall(r"[a-z0-9-]+", done_when))

@@ -2,14 +2,13 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import override
+from typing import Any, override
 
 from portkey_migrate.apps.copies.copy_record import Record
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import Details
 from portkey_migrate.inspection.assignment.objects import Object
-from portkey_migrate.journal.rows import Row
 from portkey_migrate.systems.kube import kube_of
 
 #: The kinds of the steps that have recorded nothing in the first releases.
@@ -32,7 +31,7 @@ class _Written(Details):
     healthy: Sequence[str] = ()
 
 
-def record_in(row: Row) -> Record | None:
+def record_in(row: Any) -> Record | None:
     """A CRD without HMACs gets no record, because it would differ by the defaults of Talos."""
     step = row.item["step"]["kind"]
     written = _Written.of(row.result) or _Written()

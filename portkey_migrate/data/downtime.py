@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
@@ -17,7 +18,8 @@ from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.hints import FileEdit, Fix, arguments
 from portkey_migrate.core.model import EXPORTED, Plan, value_at
 from portkey_migrate.core.model.estimates import Estimate, Part, named
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.core.model.kept_files import finished_pass
+from portkey_migrate.core.model.results import CheckResult, Details, Marks, block, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import as_in_a_plan, count, duration
 from portkey_migrate.data.copy.copies import TIMED, Pass, copies_of, last_start
@@ -122,10 +124,18 @@ def estimate(plan: Plan, volumes: Iterable[Mapping[str, Any]], *, has_backups: b
 
 # ---- the checks ----
 
-#: Values of `start-fits-the-limit`: the longest start or grace period of a Pod on K3s, and whether each container says when it has started.
-POD_SECONDS, HAS_PROBES = "pod_seconds", "has_probes"
-#: A value of `stop-fits-the-limit`: the seconds for which the Pods are known to delay their end.
-_DELAY = "delay_seconds"
+
+@dataclass(frozen=True)
+class MeasuredStart(Details):
+    pod_seconds: float = 0.0  # the longest start or grace period of a Pod on K3s
+    has_probes: bool = False  # each container says when it has started
+
+
+@dataclass(frozen=True)
+class _MeasuredStop(Details):
+    delay_seconds: float = 0  # for which the Pods are known to delay their end
+
+
 _RESERVE = 1.5  # of the limit that a refusal proposes: one measurement is not exact
 
 
@@ -137,10 +147,10 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
         if why := copies_of(context).why_lost(Pass(volume.namespace, volume.claim, "source", TIMED)):
             again = Fix("start new Pods", f"migrate advance {arguments(context.subject)}")
             return block(f"the last pass of {volume.label} would have to read all files again, because {why}", again, cluster="both")
-        result = context.results.get(f"copy-{TIMED}:source/{volume.label}")
-        if result is None or "seconds" not in result.values:
+        timed = finished_pass(context.results.get(f"copy-{TIMED}:source/{volume.label}"))
+        if timed.seconds is None:
             return warn(f"the time of a pass of {volume.label} is not known", cluster="both")
-        passes.append(float(result.values["seconds"]))
+        passes.append(timed.seconds)
     of_data = [Part("copy", max(passes))] if passes else []
     if attachment := _seconds_to_attach(context):
         of_data.append(Part("attach", attachment))
@@ -150,8 +160,8 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
         seconds = PROMOTION + seconds_to_shut_down(context, cluster.ref("target")) + (seconds_to_start(instances) or 0.0)
         of_data.append(Part(f"database {cluster.name}", seconds))
         pods = [pod for pod in pods if pod not in instances]
-    stop = context.migration.passed_entry_check(context.subject, "stop-fits-the-limit") or ok()
-    parts = _parts_of_a_move(context, stop.values.get(_DELAY, 0), of_data, _start_of_app(context, pods))
+    stop = _MeasuredStop.of(context.migration.passed_entry_check(context.subject, "stop-fits-the-limit")) or _MeasuredStop()
+    parts = _parts_of_a_move(context, stop.delay_seconds, of_data, _start_of_app(context, pods))
     return _with_estimate(context, against_limit(context, sum(part.seconds for part in parts), named(parts)), parts)
 
 
@@ -183,7 +193,8 @@ def _with_estimate(context: Context, result: CheckResult, parts: Sequence[Part])
         parts = [*parts[:-1], Part("volumes", _REATTACH), parts[-1]]
     asks = context.app is not None and (context.app.while_stopped or context.app.after_start)
     needs_hands = asks or any(disk.target_node != disk.node for disk in inventory.disks)
-    return result.changed(values={**result.values, **Estimate(parts, bool(needs_hands)).values()})
+    estimate = Estimate(parts, bool(needs_hands))
+    return result.having(details=estimate).having(details=estimate.summary)
 
 
 @check(reads=("source",), real_case="test_starts.py::test_slow_app_moves_and_returns", sources="facts/kubernetes#terminating-pods")
@@ -195,7 +206,7 @@ def start_fits_the_limit(context: Context) -> CheckResult:
     if context.rollback_seconds and not result.passes:  # a method without downtime keeps no time for a rollback
         return result
     has_probes = all(container.keys() & {"readinessProbe", "startupProbe"} for pod in pods for container in pod["spec"]["containers"])
-    return ok(_started(start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace), HAS_PROBES: has_probes})
+    return ok(_started(start), cluster="source", details=MeasuredStart(max(start or 0.0, grace), has_probes))
 
 
 @check(
@@ -224,7 +235,7 @@ def stop_fits_the_limit(context: Context) -> CheckResult:
     delay = sum(seconds for seconds, _ in delays)
     if moves_next and not (inventory.copied or inventory.replicated):  # for those, `downtime-fits-the-limit` knows more
         result = _with_estimate(context, result, _parts_of_a_move(context, delay, (), _start_of_app(context, pods_of(context, "source"))))
-    return result.changed(values={**result.values, _DELAY: delay})
+    return result.having(details=_MeasuredStop(delay))
 
 
 def _judge_slow_stop(context: Context, start: float, delays: Sequence[tuple[int, str]], longest: int, allowed: float) -> CheckResult:
@@ -243,14 +254,14 @@ def seconds_for_pods(context: Context, *, are_ready: bool = False) -> float:
     """The time for a start or a stop. Pods that `are_ready` need it only if they lack a probe, because they are then ready before they answer."""
     # If all apps move at once, their limit is hours, for which one broken app must not keep the others waiting.
     limit = context.app.outage if context.app is not None and context.app.moves_alone else 0.0
-    measured = (context.migration.passed_entry_check(context.subject, "start-fits-the-limit") or ok()).values
-    return 0.0 if are_ready and measured.get(HAS_PROBES) else max(Scale.timeout, limit, 2 * float(measured.get(POD_SECONDS, 0.0)))
+    measured = MeasuredStart.of(context.migration.passed_entry_check(context.subject, "start-fits-the-limit")) or MeasuredStart()
+    return 0.0 if are_ready and measured.has_probes else max(Scale.timeout, limit, 2 * measured.pod_seconds)
 
 
 def against_limit(context: Context, total: float, parts: str) -> CheckResult:
     limit = context.app.outage if context.app is not None else 0.0
     allowed = seconds_until_rollback(limit, context.rollback_seconds)
-    values: dict[str, Any] = {"value": round(total, 1), "threshold": allowed, "cluster": "both"}
+    values: Marks = {"value": round(total, 1), "threshold": allowed, "cluster": "both"}
     if limit and total > allowed:
         minutes = math.ceil(smallest_limit(total * _RESERVE, context.rollback_seconds) / 60)
         return block(

@@ -9,13 +9,13 @@ An earlier downtime counts only if one command has begun and ended it as planned
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from portkey_migrate.core.model.effects import INTERRUPTED, LOST_COMPUTER
-from portkey_migrate.core.model.estimates import Estimate
-from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
+from portkey_migrate.core.model.estimates import Estimate, EstimateSummary
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import duration
 from portkey_migrate.journal.outages import Outage, outages
@@ -50,11 +50,12 @@ def expected_downtimes(
     for outage in outages(transitions):
         if _went_as_planned(outage, transitions, records):
             measured[outage.began.direction] = outage.seconds()
-    values = _newest_estimate(rows, records)
-    rollback = Downtime(values.get("value"), "estimate")
-    if (estimate := Estimate.from_values(values)) is not None:
-        values = estimate.with_trial(start_in_trial).values()
-    move = Downtime(float(values["value"]), f"estimate: {values[EXPECTED_DOWNTIME]}") if values else Downtime()
+    result = _newest_estimate(rows, records)
+    summary = EstimateSummary.of(result)
+    rollback = Downtime(summary.value if summary else None, "estimate")
+    if estimate := Estimate.of(result):
+        summary = estimate.with_trial(start_in_trial).summary
+    move = Downtime(float(summary.value), f"estimate: {summary.expected_downtime}") if summary else Downtime()
     if "forward" in measured:
         rollback = Downtime(measured["forward"], "as in its move")
         if measured["forward"] >= (move.seconds or 0.0):
@@ -90,9 +91,9 @@ def _went_as_planned(outage: Outage, transitions: Sequence[Transition], records:
     return last.reaches == "routed" and last.outcome == "done"
 
 
-def _newest_estimate(rows: Iterable[Row], records: Sequence[CheckRecord]) -> Mapping[str, Any]:
-    """The values of its result; {} if no check has made one."""
+def _newest_estimate(rows: Iterable[Row], records: Sequence[CheckRecord]) -> CheckResult | None:
+    """The result that has it. None: no check has made one."""
     results = [(record.at, record.result) for record in records]
     results += [(row.done_at, row.result) for row in rows if row.done_at is not None and row.result is not None]
-    estimates = {at: result.values for at, result in results if EXPECTED_DOWNTIME in result.values}
-    return estimates[max(estimates)] if estimates else {}
+    estimates = {at: result for at, result in results if EstimateSummary.of(result)}
+    return estimates[max(estimates)] if estimates else None

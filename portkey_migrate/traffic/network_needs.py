@@ -16,7 +16,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Member, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP, UDP, NetworkNeeds
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
@@ -114,7 +114,7 @@ _CONNECTIONS = "facts/kubernetes#connections-between-clusters"
 def counted(problems: Sequence[CheckResult], otherwise: str, cluster: str) -> CheckResult:
     """The worst of the problems that a check has found, with their number."""
     result = worst_of(problems, ok(otherwise))
-    return result.changed(values={**result.values, "value": len(problems), "threshold": 0, "cluster": cluster})
+    return result.having(value=len(problems), threshold=0, cluster=cluster)
 
 
 @check(blocks=False, real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
@@ -138,8 +138,8 @@ def app_needs_no_udp_relay(context: Context) -> CheckResult:
     has_downtime = context.rollback_seconds > 0
     if has_downtime and any(port.protocol == UDP for port in inventory.open_ports):
         lost = "Clients that have no other DNS server cannot resolve names" if inventory.serves_dns else "UDP traffic is not held, and is lost"
-        statement = f"{lost} during the downtime. {result.values.get(FOR_THE_QUESTION, '')}".rstrip()
-        return result.changed(values={**result.values, FOR_THE_QUESTION: statement})
+        statement = f"{lost} during the downtime. {result.for_the_question}".rstrip()
+        return result.having(for_the_question=statement)
     return result
 
 
@@ -189,7 +189,7 @@ def app_needs_no_cluster_ip(context: Context) -> CheckResult:
     named = read_network_needs(assignment.apps[app.name], assignment, context).cluster_ips.items()
     lost = ((address, service) for address, service in named if not _keeps_its_address(service, address, assignment, context))
     changing = {f"{address} (Service {service})": service for address, service in lost}
-    values: dict[str, Any] = {"value": len(changing), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(changing), "threshold": 0, "cluster": "both"}
     if changing and not context.has_target and services_of(context, "target") is None:
         network = services_of(context, "source") or "of K3s"
         return warn(f"the app depends on a cluster IP: {listed([*changing])}", f"create Talos with the Service CIDR {network}", **values)

@@ -6,8 +6,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from portkey_migrate.core.model.effects import LOST_COMPUTER
-from portkey_migrate.core.model.estimates import Estimate, Part
-from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
+from portkey_migrate.core.model.estimates import Estimate, EstimateSummary, Part
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal.expected_downtime import expected_downtimes, interruption, rounded
 from portkey_migrate.journal.rows import CheckRecord, Transition
 from portkey_migrate.journal.stored_texts import Purpose
@@ -29,7 +29,7 @@ def move(begun, down, **more):
 
 
 def estimate(seconds, second=0):
-    return CheckRecord("app/notes", "stop-fits-the-limit", ok(value=seconds, **{EXPECTED_DOWNTIME: "parts"}), at(second))
+    return CheckRecord("app/notes", "stop-fits-the-limit", ok(details=EstimateSummary(seconds, "parts")), at(second))
 
 
 def announced(transitions, *records):
@@ -48,7 +48,8 @@ def test_newest_estimate_holds_for_both_directions():
     ("in_trial", "text"), [(2.5, "about 8s (estimate: stop 5s, start 3s)"), (11.2, "about 17s (estimate: stop 5s, start as in its trial 12s)")]
 )
 def test_longer_start_of_a_trial_counts_for_the_move_but_not_for_the_rollback(in_trial, text):
-    values = json.loads(json.dumps(Estimate([Part("stop", 5), Part("start", 3)]).values()))
+    estimate = Estimate([Part("stop", 5), Part("start", 3)])
+    values = json.loads(json.dumps(ok(details=estimate).having(details=estimate.summary).values))
     record = CheckRecord("app/notes", "stop-fits-the-limit", ok(**values), at(0))
     assert tuple(map(str, expected_downtimes([], (), [record], in_trial))) == (text, "about 8s (estimate)")
 

@@ -83,7 +83,7 @@ def _of_drain(context: Context, node: str) -> list[CheckResult]:
 def _announcement(context: Context, what: str) -> CheckResult:
     """It is a warning, because `-y` shows no question."""
     values: Marks = {"for_the_question": f"{what}.", "for_the_evening": context.node is None, "about_the_drain": context.node is not None}
-    return warn(what, "have what it needs at hand, such as its keys, and a second terminal", cluster="source", **values)
+    return warn(what, "have what it needs at hand, such as its keys, and a second terminal", cluster="source").having(**values)
 
 
 def _wrong_names(context: Context, app: App) -> Iterator[CheckResult]:

@@ -1,15 +1,29 @@
 """What the results of copies say about kept files that lie in the volumes of apps. It must be fast to import, because `migrate status` uses it."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from portkey_migrate.core.model import CLUSTERS
-from portkey_migrate.core.model.results import LEFTOVER
+from portkey_migrate.core.model.results import CheckResult, Details
 
-#: A value of the result of a copy: by side, the archives and folders of kept files that it has seen in the volume.
-EXPOSED = "exposed"
-#: A value of the result of a copy: the name of the claim that has only kept files.
-STORE = "store"
+
+@dataclass(frozen=True)
+class FinishedPass(Details):
+    """What one pass of a copy has found."""
+
+    sha256: str | None = None
+    seconds: float | None = None
+    witnesses: Any = None  # the program that copies reads them in a copy back
+    store_size: int | None = None  # the bytes of a store for the files that it has seen
+    no_return: str | None = None  # of the pass `again`: why its receiver does not reach its sender, or ""
+    exposed: Mapping[str, Sequence[str]] | None = None  # by side, the archives and folders of kept files that it has seen in the volume
+    store: str | None = None  # the name of the claim that has only kept files
+
+
+def finished_pass(result: CheckResult | None) -> FinishedPass:
+    """All fields are None if there is no result."""
+    return FinishedPass.of(result) or FinishedPass()
 
 
 class Exposed(NamedTuple):
@@ -37,11 +51,10 @@ def exposed(rows: Iterable[Any]) -> list[Exposed]:
             continue
         arguments = step["args"]
         claim = f"{arguments['namespace']}/{arguments['claim']}"
-        values = row.result.values
-        if EXPOSED in values:
-            names |= {(side, claim): [*seen] for side, seen in values[EXPOSED].items()}
-        elif LEFTOVER in values and not values[LEFTOVER].startswith("/"):  # otherwise it is in another claim
-            names.setdefault((_written_side(arguments), claim), []).append(values[LEFTOVER])
+        if (by_side := finished_pass(row.result).exposed) is not None:
+            names |= {(side, claim): [*seen] for side, seen in by_side.items()}
+        elif row.result.leftover and not row.result.leftover.startswith("/"):  # otherwise it is in another claim
+            names.setdefault((_written_side(arguments), claim), []).append(row.result.leftover)
     found = []
     for (side, claim), of_volume in names.items():
         found += [Exposed(side, claim, name) for name in dict.fromkeys(of_volume)]
@@ -53,8 +66,8 @@ def kept_on_k3s(rows: Sequence[Any]) -> set[str]:
     claims = {found.claim for found in exposed(rows) if found.side == "source"}
     for row in rows:
         step = row.item["step"] if row.item["do"] == "step" else {}
-        if step.get("kind") == "copy" and row.result is not None and STORE in row.result.values and _written_side(step["args"]) == "source":
-            claims.add(f"{step['args']['namespace']}/{row.result.values[STORE]}")
+        if step.get("kind") == "copy" and (store := finished_pass(row.result).store) and _written_side(step["args"]) == "source":
+            claims.add(f"{step['args']['namespace']}/{store}")
     return claims
 
 

@@ -1,9 +1,9 @@
 """Whether the data of an app has a recent backup on K3s."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import timedelta
 from operator import attrgetter
-from typing import Any
 
 from portkey_migrate.apps.patch_commands import kubectl_lines
 from portkey_migrate.apps.volsync import SECRET_FIELD
@@ -17,7 +17,8 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import AppInventory, Node, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Details, Marks, block, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.shown_details import LastBackup
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import HOUR, MINUTE, listed, shell_line
@@ -31,8 +32,6 @@ from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectM
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
-#: A value of the result of `backup-is-fresh`: each claim that has a backup → the tool that has made it.
-BACKED_UP = "backed_up"
 _NONE_FOUND = f"no backup by {ANY_TOOL} was found"
 _BACK_UP = FileEdit("back up its data, because a move does not replace a backup: docs/reference/volumes.md#backups")
 _STORE_ELSEWHERE = "make a backup on a server outside K3s, because a failed or converted node takes this one with it"
@@ -60,7 +59,7 @@ def backup_is_fresh(context: Context) -> CheckResult:
         results += skipped_by_velero(context)
         tools |= {claim: tool for claim, tool in tools_by_claim(_by_claim(context)).items() if claim in others}
     result = worst_of(results, warn(_NONE_FOUND, _BACK_UP, value="none"))
-    return result.changed(values={**result.values, "cluster": "source", **({BACKED_UP: tools} if tools else {})})
+    return result.having(cluster="source", details=BackupTools(tools) if tools else None)
 
 
 def _by_claim(context: Context) -> Mapping[str, Sequence[Coverage]]:
@@ -117,7 +116,8 @@ def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
         secret = value_at(source, SECRET_FIELD)
         servers = in_secret(read_cluster(context, "source"), ref.namespace, secret, "RESTIC_REPOSITORY") if secret else ()
         return _judge_server(context, servers, f"VolSync's last backup is {values['value']} old (limit {values['threshold']})", values)
-    what = f"the newest backup is {values['value']} old (limit {values['threshold']}, schedule {values['schedule'] or 'none'}){_failing(coverage)}"
+    schedule = ", ".join(coverage.schedules) or "none"
+    what = f"the newest backup is {values['value']} old (limit {values['threshold']}, schedule {schedule}){_failing(coverage)}"
     return report(context, "volsync-backup", [coverage.claim], what, fix, **values)
 
 
@@ -166,7 +166,7 @@ def _judge(context: Context, coverage: Coverage) -> CheckResult:
     return warn(what, fix, **values)
 
 
-def _judge_server(context: Context, servers: Sequence[str], what: str, values: Mapping[str, Any]) -> CheckResult:
+def _judge_server(context: Context, servers: Sequence[str], what: str, values: Marks) -> CheckResult:
     """The result for a fresh backup. One that K3s stores gets a warning, like a volume without a backup."""
     nodes = sorted(nodes_behind(servers, read_cluster(context, "source"))) if servers else []
     # If Talos has that Service too, its app can have moved.
@@ -185,13 +185,18 @@ def command_lines(context: Context, side: str, command: BackupCommand) -> list[F
     return [Fix(to_copy=f"{first} \\"), Fix(to_copy=f"  {shell_line(command.arguments)}")]
 
 
-def _values(context: Context, coverage: Coverage, zone: str = "") -> dict[str, Any]:
+@dataclass(frozen=True)
+class BackupTools(Details):
+    backed_up: Mapping[str, str]  # each claim that has a backup → the tool that has made it
+
+
+def _values(context: Context, coverage: Coverage, zone: str = "") -> Marks:
     limit = _in_hours(coverage.limit(context.now(), zone))
     if coverage.last is None:
         return {"value": "never", "threshold": limit}
     age = _in_hours(max(context.now() - coverage.last, timedelta()))
     ended = coverage.last.isoformat().replace("+00:00", "Z")
-    return {"value": age, "threshold": limit, "schedule": ", ".join(coverage.schedules), "ended": ended}
+    return {"value": age, "threshold": limit, "details": LastBackup(ended)}
 
 
 def _in_hours(time: timedelta) -> str:

@@ -14,7 +14,7 @@ from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, unknown
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed
-from portkey_migrate.data.backup_tools.check import BACKED_UP, backup_is_fresh, command_lines
+from portkey_migrate.data.backup_tools.check import BackupTools, backup_is_fresh, command_lines
 from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage
 from portkey_migrate.data.backup_tools.servers import nodes_behind
 from portkey_migrate.data.backup_tools.tools import coverage_by_claim, tools_by_claim, unread_kinds
@@ -94,10 +94,9 @@ class BackupsOnTalos:
         """The move has recorded it, because K3s can be gone by now, and its backups expire. Earlier releases have recorded only VolSync."""
         migration = self.context.migration
         subject = f"app/{volume.app}"
-        before_the_move = migration.passed_entry_check(subject, backup_is_fresh.id)
-        recorded = before_the_move.values.get(BACKED_UP, {}) if before_the_move is not None else {}
-        if tool := recorded.get(volume.claim) or self._still_on_k3s.get(volume.claim):
-            return str(tool)
+        recorded = BackupTools.of(migration.passed_entry_check(subject, backup_is_fresh.id)) or BackupTools({})
+        if tool := recorded.backed_up.get(volume.claim) or self._still_on_k3s.get(volume.claim):
+            return tool
         inventory = migration.recorded(subject)
         names = inventory.backups if isinstance(inventory, AppInventory) else ()
         copies = (coverage_by(source) for source in self._talos.list("ReplicationSource") if name_of(source) in names)

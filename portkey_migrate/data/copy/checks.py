@@ -6,11 +6,11 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Ref, Volume
+from portkey_migrate.core.model.kept_files import finished_pass
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.copy.copies import AGAIN, TIMED, Pass
 from portkey_migrate.data.copy.kept_files import KeptFiles
-from portkey_migrate.data.copy.steps import NO_RETURN, STORE_SIZE
 from portkey_migrate.data.copy.store import CLAIM, size_for
 
 _REMEDY = "let Pods on Talos reach all node ports of K3s (TCP 30000-32767 by default)"
@@ -55,11 +55,11 @@ def copy_back_can_connect(context: Context) -> CheckResult:
 
 def _problems(context: Context) -> Iterator[CheckResult]:
     for volume in inventory_of(context).copied:
-        result = context.results.get(f"copy-{AGAIN}:source/{volume.label}")
-        if result is None or NO_RETURN not in result.values:
+        problem = finished_pass(context.results.get(f"copy-{AGAIN}:source/{volume.label}")).no_return
+        if problem is None:
             what = f"it is not known whether a rollback could copy PVC {volume.label} back, because no pass has recorded a trial of that"
             yield report(context, "copy-back", [f"{volume.namespace}/{volume.claim}"], what, "run the same command again")
-        elif problem := result.values[NO_RETURN]:
+        elif problem:
             service = Pass(volume.namespace, volume.claim, "source", AGAIN).return_service
             cause = f"Pods on Talos do not reach {service}"
             fix = _REMEDY
@@ -69,4 +69,4 @@ def _problems(context: Context) -> Iterator[CheckResult]:
             what = f"a rollback could not copy PVC {volume.label} back, because {cause}: {problem}"
             yield report(context, "copy-back", [f"{volume.namespace}/{volume.claim}"], what, fix, cluster="both")
         elif (timed := context.results.get(f"copy-{TIMED}:source/{volume.label}")) is not None:
-            yield from _lack_of_a_store(context, volume, int(timed.values.get(STORE_SIZE, 0)))
+            yield from _lack_of_a_store(context, volume, finished_pass(timed).store_size or 0)

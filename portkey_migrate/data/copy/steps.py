@@ -1,20 +1,28 @@
 """Copies the volumes of an app to the other cluster, for volumes that only one cluster can use."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.pods.attachments import nodes_for_claim, place_on_k3s, place_on_talos
 from portkey_migrate.apps.pods.helper_pods import OWNERS, PATIENCE, is_for_one_pod, may_be_anywhere, node_of_app
 from portkey_migrate.apps.pods.helper_starts import pending_pod
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, kept_files, value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok
+from portkey_migrate.core.model.kept_files import FinishedPass, finished_pass
+from portkey_migrate.core.model.results import (
+    CheckResult,
+    Marks,
+    block,
+    not_yet,
+    ok,
+    warn,
+)
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import duration
@@ -44,15 +52,12 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: The `reason` of the program if a copy back could only go on without saving what it replaces.
 NO_ROOM_TO_KEEP = "no-room-to-keep"
-#: A value of the result of the pass `again`: why its receiver does not reach its sender, or "".
-NO_RETURN = "no_return"
 #: By `reason`: the annotation with which the operator confirms the volume.
 _CONFIRMATIONS = {"source-is-empty": MAY_BE_EMPTY, "other-volume": COPY_ANYWAY}
 #: The reasons of errors that no repetition of a first copy can overcome.
 _NEEDS_A_NEW_VOLUME = ("no-room", NO_ROOM_TO_KEEP, *_CONFIRMATIONS)
 #: With `seal`, the receiver ends after the pass, so the app can start without waiting for a Pod.
 _REQUESTS = {LAST: {"pass": "last", "seal": True}}
-STORE_SIZE = "store_size"  # a value of a result: the bytes of a store for the files that the pass has seen
 _LONGEST_PAUSE = 2.0  # seconds between two looks at the progress
 _FIRST_REMINDER = 0.7  # seconds; a request usually arrives in 0.2
 _USUAL_START = 10.0  # seconds until a receiver listens, and its node port leads to it
@@ -177,7 +182,7 @@ class CopyVolume(OfPass):
     def _store_size(self, context: Context) -> int:
         """For the files on K3s. 0: no last pass has measured them, or the store is for those on Talos."""
         result = context.results.get(f"copy-{LAST}:source/{self.label}") if self._pass.writer.system == "source" else None
-        return int(result.values.get(STORE_SIZE, 0)) if result is not None else 0
+        return finished_pass(result).store_size or 0
 
     def _need_of_store(self, context: Context) -> str:
         """Only an option of the operator lets a copy keep files in the app's volume."""
@@ -202,11 +207,11 @@ class CopyVolume(OfPass):
             return {**({"mark": context.key} if self.copy == LAST else {}), **({"keep": context.key} if has_own_files else {})}
         # Without a pass before the downtime, no checksums are known, and reading all files would take as long as the first copy.
         is_only_pass = self.copy == LAST and f"copy-{AGAIN}:target/{self.label}" not in context.changes
-        result = context.results.get(f"copy-{LAST}:source/{self.label}")
+        witnesses = finished_pass(context.results.get(f"copy-{LAST}:source/{self.label}")).witnesses
         return {
             "keep": context.key,
             "expect": self.expected_mark(context.changes),
-            **({"witnesses": result.values["witnesses"]} if result is not None and "witnesses" in result.values else {}),
+            **({"witnesses": witnesses} if witnesses is not None else {}),
             **({"since_mark": True} if is_only_pass else {}),
             **({"discard": True} if self.overwrites else {}),
         }
@@ -350,7 +355,7 @@ class CopyVolume(OfPass):
                 return self._go_on_without(why, context)
             if (failure := pod.failure(context)) is not None:
                 return failure
-        return not_yet("; ".join(map(str, pods)), None, "the files to arrive", **{RETRY_AFTER: self._pause(context)}) if pods else None
+        return not_yet("; ".join(map(str, pods)), None, "the files to arrive", retry_after=self._pause(context)) if pods else None
 
     def _go_on_without(self, why: str, context: Context) -> CheckResult:
         """The next attempt starts another writer. The engine prints the message of a block first."""
@@ -363,27 +368,27 @@ class CopyVolume(OfPass):
             options = ", or add one of the options below" if context.rolling_back else ""
             return block(refusal.message, f"repair that storage{options}", reason=refusal.reason)
         if not place.why_in_volume or self.overwrites:
-            return not_yet(why, None, "the files to arrive", **{SEND_AGAIN: True})
-        return block(f"{why}. Warning: old files now stay in the volume, where the app can read them", "", **{SEND_AGAIN: True})
+            return not_yet(why, None, "the files to arrive", send_again=True)
+        return block(f"{why}. Warning: old files now stay in the volume, where the app can read them", "", send_again=True)
 
     def _after_loss(self, lost: str, cause: str) -> CheckResult:
         if cause == "memory":
             return block(f"{lost}. It needs up to 256Mi: see the LimitRange of namespace {self.namespace}, and the free memory of the node")
         if cause == "program":
             return block(f"{lost}. Its image needs Python 3.11 or newer and `openssl`: see `helper-images` in phases/migration.yaml")
-        return block(lost, "", **{SEND_AGAIN: True})
+        return block(lost, "", send_again=True)
 
     def _while_running(self, status: Mapping[str, Any], context: Context) -> CheckResult:
         if status.get("needs_sender"):
-            return not_yet("the pass is starting", None, "the files to arrive", **{SEND_AGAIN: True})
+            return not_yet("the pass is starting", None, "the files to arrive", send_again=True)
         if status["forbidden"]:
             return block(f"its result cannot be read: {status['unread']}", "apply the roles that `migrate roles` prints")
         line, is_hidden = status["line"], status["unread"] and status["phase"] != "Pending"
         warning = status.get("warning") or (f"its progress is unknown: {status['unread']}" if is_hidden else "")
         progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(warning, line.get("reason", ""), context)
-        values = {RETRY_AFTER: self._pause(context), SEND_AGAIN: self._needs_reminder(status, context)}
-        share = {PROGRESS: line["bytes"] / line["bytes_total"]} if line.get("bytes_total") else {}
-        return not_yet(progress, None, "the files to arrive", **values, **share)
+        values: Marks = {"retry_after": self._pause(context), "send_again": self._needs_reminder(status, context)}
+        share = line["bytes"] / line["bytes_total"] if line.get("bytes_total") else None
+        return not_yet(progress, None, "the files to arrive", **values, progress=share)
 
     def _pause(self, context: Context) -> float:
         """The pause grows with the pass. In the last one it is downtime."""
@@ -401,26 +406,26 @@ class CopyVolume(OfPass):
             lost = report(context, "acls", [f"{self.namespace}/{self.claim}"], what, remedy, subject=subject)
             if not lost.passes:
                 return lost
-        values = {"sha256": line.get("sha256") or "", **{name: line[name] for name in ("seconds", "witnesses") if name in line}}
+        found = FinishedPass(line.get("sha256") or "", line.get("seconds"), line.get("witnesses"), exposed=self._exposed_files(line) or None)
+        values: Marks = {}
         text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
         if "entries" in line:
             text = f"{line['entries']} files and directories, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
-            values[STORE_SIZE] = size_for(line["entries"], line["bytes"])
-        if NO_RETURN in line:
-            values[NO_RETURN] = line[NO_RETURN] and copies_of(context).for_display(self._pass.pod(self.sender), line[NO_RETURN])
-        seen = self._exposed_files(line)
-        values |= {kept_files.EXPOSED: seen} if seen else {}
+            found = replace(found, store_size=size_for(line["entries"], line["bytes"]))
+        if (why := line.get("no_return")) is not None:
+            found = replace(found, no_return=why and copies_of(context).for_display(self._pass.pod(self.sender), why))
         if self.copy == TIMED and not self.copies_back:
-            warnings += self._warnings_of_exposed_files(seen)
-            values |= self._forecast(status, values.get(STORE_SIZE, 0), context)
+            warnings += self._warnings_of_exposed_files(found.exposed or {})
+            values["for_the_question"] = self._forecast(status, found.store_size or 0, context)
         fix = ""
         if line.get("kept"):  # a rollback names it at its end
             where, fix = self._where_kept(status, context)
             folders = [kept["folder"] for kept in (line["kept"], *line.get("also_kept", ()))]
-            values |= {LEFTOVER: folders[-1], LEFTOVER_TEXT: ". ".join([*warnings, where])}
-            values |= {kept_files.STORE: store_of(self._pass.written_claim).name} if STORED_IN in folders else {}
+            values |= {"leftover": folders[-1], "leftover_text": ". ".join([*warnings, where])}
+            if STORED_IN in folders:
+                found = replace(found, store=store_of(self._pass.written_claim).name)
             text = text if self.copies_back else where
-        return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings])).changed(fix=Fix(to_copy=fix))
+        return (warn if warnings else ok)(". ".join([text, *warnings]), details=found, **values).changed(fix=Fix(to_copy=fix))
 
     def _exposed_files(self, line: Mapping[str, Any]) -> dict[str, list[str]]:
         """By side, the kept files that the program has seen in the volume."""
@@ -434,7 +439,7 @@ class CopyVolume(OfPass):
             found += [kept_files.Exposed(side, claim, name) for name in names]
         return [kept_files.warning(found)] if found else []
 
-    def _forecast(self, status: Mapping[str, Any], store_size: int, context: Context) -> dict[str, str]:
+    def _forecast(self, status: Mapping[str, Any], store_size: int, context: Context) -> str:
         """What the question of a move says if this copy, or that of a rollback, has no store."""
         sentences = []
         if why := status["why_no_store"]:
@@ -442,7 +447,7 @@ class CopyVolume(OfPass):
         of_rollback = KeptFiles(context, Ref("source", CLAIM, self.namespace, self.claim), store_size)
         if of_rollback.named_claim and (why := of_rollback.why_exposed()):  # `copy-back-can-connect` reports the lack of a store
             sentences.append(of_rollback.forecast(why))
-        return {FOR_THE_QUESTION: " ".join(sentences)} if sentences else {}
+        return " ".join(sentences)
 
     def is_missing(self, context: Context) -> bool:
         """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""

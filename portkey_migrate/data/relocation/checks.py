@@ -1,19 +1,20 @@
 """The checks of a relocation."""
 
-from dataclasses import replace
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from http import HTTPStatus
-from typing import Any
 
 from portkey_migrate.apps.workloads.next_pods import obstacles_to_restart
 from portkey_migrate.apps.workloads.slow_ends import certain_delays
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix, arguments
-from portkey_migrate.core.model.estimates import Part, named
+from portkey_migrate.core.model.estimates import Estimate, Part, named
+from portkey_migrate.core.model.kept_files import finished_pass
 from portkey_migrate.core.model.relocation import Page
-from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, not_yet, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Details, Marks, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.data import downtime
 from portkey_migrate.data.copy.copies import TIMED, copies_of
@@ -30,7 +31,12 @@ _REPLACED = "test_relocation_rollbacks.py::test_old_files_outlive_a_pvc_that_was
 _SOURCES = "facts/kubernetes#replacing-a-bound-volume"
 _SWITCH = 2.0  # seconds until the volumes are replaced, and their claims are bound again
 _TO_ANSWER = 60.0  # seconds in which an ingress controller follows a Pod that is ready
-_ANSWERED = "answered"  # a value of a result: the pages that the app has served
+
+
+@dataclass(frozen=True)
+class _Pages(Details):
+    answered: Sequence[str] = ()  # those that the app has served
+
 
 # ---- before anything changes ----
 
@@ -68,11 +74,11 @@ def relocation_fits_the_limit(context: Context) -> CheckResult:
     relocation = relocation_of(context)
     passes = []
     for volume in relocation.copied:
-        result = context.results.get(f"copy-{TIMED}:new/{volume.label}") or ok()
-        if "seconds" in result.values and (why := copies_of(context).why_lost(pass_into(Folder(relocation, volume, "new"), TIMED))):
+        seconds = finished_pass(context.results.get(f"copy-{TIMED}:new/{volume.label}")).seconds
+        if seconds is not None and (why := copies_of(context).why_lost(pass_into(Folder(relocation, volume, "new"), TIMED))):
             again = Fix("start new Pods", f"migrate {'rollback' if context.rolling_back else 'advance'} {arguments(context.subject)}")
             return block(f"the last pass of {volume.label} would have to read all files again, because {why}", again, cluster=relocation.side)
-        passes.append(float(result.values.get("seconds", 0.0)))
+        passes.append(seconds or 0.0)
     pods = users_of(context)
     delay = max((seconds for pod in pods for seconds, _ in certain_delays(context, pod, relocation.side)), default=0)
     parts = [
@@ -82,7 +88,7 @@ def relocation_fits_the_limit(context: Context) -> CheckResult:
     ]
     of_app = replace(context, app=context.plan.apps.get(relocation.destination.app))
     result = downtime.against_limit(of_app, sum(part.seconds for part in parts), named(parts))
-    return result.changed(values={**result.values, EXPECTED_DOWNTIME: named(parts), "cluster": relocation.side})
+    return result.having(details=Estimate(parts).summary, cluster=relocation.side)
 
 
 @check(blocks=False, real_case=_DISTURBED, reads=(), when="moving", sources="facts/kubernetes#endpoints")
@@ -93,7 +99,7 @@ def pages_are_noted(context: Context) -> CheckResult:
         return context.results.get("pages-are-noted") or skip("the app is down", cluster=relocation.side)
     reasons = {str(page): _why_silent(page, context) for page in relocation.pages}
     answered = [page for page, why in reasons.items() if not why]
-    values: dict[str, Any] = {"cluster": relocation.side, _ANSWERED: answered}
+    values: Marks = {"cluster": relocation.side, "details": _Pages(answered)}
     if silent := [f"{page} ({why})" for page, why in reasons.items() if why]:
         return warn(f"not checked after the start, because it does not answer now: {listed(silent)}", **values)
     return ok(f"these pages answer: {listed(answered) or 'none'}", **values)
@@ -133,12 +139,12 @@ def claims_keep_their_volumes(context: Context) -> CheckResult:
 def pages_answer_again(context: Context) -> CheckResult:
     """Each page of the app that answered before the relocation answers again. A rollback only warns."""
     relocation = relocation_of(context)
-    noted = (context.results.get("pages-are-noted") or ok()).values.get(_ANSWERED, ())
+    noted = (_Pages.of(context.results.get("pages-are-noted")) or _Pages()).answered
     silent = [f"{page} {why}" for page in relocation.pages if str(page) in noted and (why := _why_silent(page, context))]
     if not silent:
         return ok(f"these pages answer: {listed(noted)}" if noted else "no page has to answer", cluster=relocation.side)
     if context.seconds_since(f"pages of {context.key}") < _TO_ANSWER:
-        return not_yet(listed(silent), None, "the app to answer", cluster=relocation.side, **{RETRY_AFTER: 0.2})
+        return not_yet(listed(silent), None, "the app to answer", cluster=relocation.side, retry_after=0.2)
     return (warn if context.rolling_back else block)(listed(silent), cluster=relocation.side)
 
 

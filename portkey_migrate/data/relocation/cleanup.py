@@ -6,10 +6,10 @@ from pathlib import PurePosixPath
 from typing import Self
 
 from portkey_migrate.apps.objects.temporary import LABEL, RemoveTemporary
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
+from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
-from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.relocation.folders import VOLUME, Folder, path_on_node
 from portkey_migrate.data.volumes.claims import POLICY
@@ -46,7 +46,7 @@ class RemoveOwnObject(RemoveTemporary):
             return super().verify(change, context)
         if context.seconds_since(f"ending:{self.batch}") > _TO_BE_REMOVED:
             return warn(f"{self.object_kind} {self.object_name} is still terminating")
-        return not_yet(f"{self.object_kind} {self.object_name} is terminating", replace(change.ref, name=""), "its deletion", **{RETRY_AFTER: 5.0})
+        return not_yet(f"{self.object_kind} {self.object_name} is terminating", replace(change.ref, name=""), "its deletion", retry_after=5.0)
 
 
 class _OfOwnVolume(Step):
@@ -161,11 +161,11 @@ class RemoveFolder(_OfOwnVolume):
             return ok("there is no directory to remove" if change.is_noop else "the directory is removed")
         place = place_of(seen.object)
         if why := self.why_it_stays(context):
-            return warn(f"The directory {path_on_node(place)} stays, because {why}", self.deletion(seen.object, context), **{LEFTOVER: place})
+            return warn(f"The directory {path_on_node(place)} stays, because {why}", self.deletion(seen.object, context), leftover=place)
         if context.seconds_since(f"ending:{self.batch}") > _TO_BE_REMOVED:
-            return warn(f"The provisioner has not removed the directory {path_on_node(place)}, which PV {change.ref.name} names", **{LEFTOVER: place})
+            return warn(f"The provisioner has not removed the directory {path_on_node(place)}, which PV {change.ref.name} names", leftover=place)
         what = f"the directory on {place.partition(':')[0]} is being removed"
-        return not_yet(what, replace(change.ref, name=""), "the provisioner", **{RETRY_AFTER: 5.0})
+        return not_yet(what, replace(change.ref, name=""), "the provisioner", retry_after=5.0)
 
     def deletion(self, own: Object, context: Context) -> list[Fix]:
         """The command with which the owner removes the directory. Without its node, only the PersistentVolume is left."""

@@ -9,7 +9,8 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
-from portkey_migrate.core.model.results import CheckResult, block
+from portkey_migrate.core.model.kept_files import FinishedPass
+from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.copy.copies import LAST, Pass
@@ -98,8 +99,8 @@ class CopyIntoFolder(_BetweenFolders, CopyVolume):
         if "lost_acl" in line:
             return block(status["warning"], "name a node whose disk can store them")
         text = f"{line['entries']} files and directories, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
-        values = {name: line[name] for name in ("sha256", "seconds") if line.get(name) is not None}
-        return CheckResult("warn" if status["warning"] else "ok", values, ". ".join(filter(None, (text, status["warning"]))))
+        found = FinishedPass(line.get("sha256"), line.get("seconds"))
+        return warn(f"{text}. {status['warning']}", details=found) if status["warning"] else ok(text, details=found)
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
         return f". Free some disk space on {self._folder(context).machine}" if reason == "no-room" else ""

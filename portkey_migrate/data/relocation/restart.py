@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.names import MARK_FIELD
 from portkey_migrate.core.cluster.workloads import wanted_pods
 from portkey_migrate.core.errors import LogExcerpt
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Volume
-from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Retry
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.relocation.discovery import relocation_of, users_of
@@ -93,7 +93,7 @@ class EndUsers(OfRelocation):
             return ok("no Pod is ending" if self.only_waits else "all Pods have ended")
         is_new = any("deletionTimestamp" not in pod["metadata"] for pod in pods)
         what = f"{count(len(pods), 'Pod has', 'Pods have')} not ended"
-        result = not_yet(what, Ref(change.ref.system, "Pod", self.namespace, ""), "Pods to terminate", **{SEND_AGAIN: is_new})
+        result = not_yet(what, Ref(change.ref.system, "Pod", self.namespace, ""), "Pods to terminate", send_again=is_new)
         return with_known_end(result, pods, context, waits=context.rolling_back)
 
 

@@ -132,10 +132,10 @@ def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
     if not _members(context):
         return ok("K3s has no etcd. Its objects are exported before its last server is converted", cluster="source")
     copies = [one for one in context.list("hosts", "SnapshotCopy") if one["intact"]]
-    values: Marks = {"threshold": "24 h", "cluster": "source"}
+    values: Marks = {"value": "none", "threshold": "24 h", "cluster": "source"}
     again = Fix(to_copy="migrate advance task k3s-etcd-snapshot")
     if not copies:
-        return block("no snapshot of K3s' etcd is on this computer", again, value="none", **values)
+        return block("no snapshot of K3s' etcd is on this computer", again, **values)
     made = datetime.fromtimestamp(copies[-1]["created"], tz=UTC)
     values["value"] = snapshot_age = age((context.now() - made).total_seconds())
     if context.now() - made > SNAPSHOT_LIMIT:

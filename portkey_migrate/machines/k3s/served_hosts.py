@@ -10,7 +10,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta, has_prefix, read_cluster
 from portkey_migrate.inspection.assignment.reading import read_assignment
@@ -52,10 +52,10 @@ def k3s_serves_nothing(context: Context) -> CheckResult:
         what = f"K3s still serves {listed(names, _SHOWN)}{doubt}"
         return block(what, _advice(context.plan, ending), value=len(names), threshold=0, cluster="source")
     if served:
-        statement: Marks = {
-            "for_the_question": f"Both clusters serve {listed(_names(served), _SHOWN)}. Each of these names has to point to Talos afterwards."
-        }
-        return ok("all apps have moved, and Talos serves the remaining routes too", value=0, threshold=0, cluster="source", **statement)
+        statement = f"Both clusters serve {listed(_names(served), _SHOWN)}. Each of these names has to point to Talos afterwards."
+        return ok(
+            "all apps have moved, and Talos serves the remaining routes too", value=0, threshold=0, cluster="source", for_the_question=statement
+        )
     return ok("all apps have moved, and no route was found that K3s has to serve", value=0, threshold=0, cluster="source")
 
 

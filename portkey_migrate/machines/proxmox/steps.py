@@ -145,7 +145,7 @@ class AttachNewDisk(VmStep):
             return result
         why = change.sent_only.get(KEPT_BECAUSE) or "a snapshot of the VM uses it"
         delete = Fix(to_copy=shell_line(["qm", "set", str(self.vm), "--delete", key]))
-        return warn(f"{volume} stays as {key} of VM {self.vm}: {why}", delete, leftover=volume)
+        return warn(f"{volume} stays as {key} of VM {self.vm}: {why}", delete, leftover=str(volume))
 
 
 def _reason_to_keep(context: Context) -> str:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast
 
+from portkey_migrate.apps.platform.identity import Versions
 from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import Blocked, MigrateError, SendRefused, Usage, WrongCluster
 from portkey_migrate.core.hints import Hint
@@ -103,9 +104,9 @@ class Clusters:
         result = check.run(context)
         if not result.passes:
             raise Blocked(f"{check.id}: {result.message}", why=result.fix, hint="migrate preflight", check=check.id, result=result)
-        connections: dict[str, dict[str, Any]] = {
-            side: {**cast("Kube", systems[side]).connection(), "version": str(result.values[f"{side}-version"])} for side in identity
-        }
+        found = Versions.required(result)
+        versions = {"source": found.source_version, "target": found.target_version}
+        connections: dict[str, dict[str, Any]] = {side: {**cast("Kube", systems[side]).connection(), "version": versions[side]} for side in identity}
         shown = " ".join(
             f"{name}: {_describe(**connections[side])}." if side in connections else f"{name}: not known yet." for side, name in SIDES.items()
         )

@@ -24,7 +24,6 @@ from portkey_migrate.core.events import EventHandler, StateLine
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.relocation import RELOCATE
-from portkey_migrate.core.model.results import LOSS, OWNER_CAN_MEND, TAKEN_BACK
 from portkey_migrate.core.model.tasks import ADOPTED, FINISH_TASK, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
 from portkey_migrate.data.copy import copies
@@ -394,7 +393,7 @@ class Transitions:
     def fail(self, transition: Transition, subject: Subject, error: MigrateError) -> NoReturn:
         """Ends a failed transition: refused if nothing was sent, else rolled back automatically, or parked after the switchover."""
         add_advice_about_machines(self.subjects, subject, error)
-        if error.result is not None and (state := error.result.values.get(TAKEN_BACK)):
+        if error.result is not None and (state := error.result.taken_back):
             self.subjects.journal.end_transition(transition.id, state=transition.leaves, outcome="blocked", why=error.what)
             raise failed_moves.taken_back(subject, error, state) from error
         attempts = any(row.attempt for row in self.subjects.journal.rows(transition.id))
@@ -404,7 +403,7 @@ class Transitions:
             if isinstance(error, (Unreachable, Usage)):
                 raise error
             raise failed_moves.refused(subject, error) from error
-        can_be_mended = subject.kind == "node" and error.result is not None and error.result.values.get(OWNER_CAN_MEND)
+        can_be_mended = subject.kind == "node" and error.result is not None and error.result.owner_can_mend
         if can_be_mended or transition.is_repetition or self.subjects.needs_operator_after_failure(subject):
             raise self._park(transition, subject, error) from error
         self._roll_back_failed(subject, error, transition)
@@ -442,7 +441,7 @@ class Transitions:
         back = abort.transition
         left = "".join(f" {leftover}." for leftover in leftovers(self.subjects.journal.rows(back.id)))
         safe = f"{subject.id} is {self.subjects.find(subject.id).state}{undone}{left}"
-        is_known_loss = error.result is not None and LOSS in error.result.values
+        is_known_loss = error.result is not None and error.result.loss
         if (isinstance(error, (Refused, Usage)) or error.check or error.declined or is_known_loss) and not down:
             raise failed_moves.refused(subject, error, safe) from error
         raise failed_moves.rolled_back(self.subjects, back, safe, error) from error

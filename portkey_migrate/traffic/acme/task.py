@@ -6,7 +6,7 @@ Talos cannot order them itself while the names lead to K3s, which would get the 
 from collections.abc import Sequence
 
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps
+from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import LogExcerpt, Unreachable
 from portkey_migrate.core.hints import FileEdit, Fix
@@ -84,7 +84,7 @@ class CopyCertificates(Step):
         return log_excerpts(context, workload, context.pods(workload))
 
     def _waiting(self, what: str, context: Context) -> CheckResult:
-        return not_yet(what, None, "Traefik to restart", **{RETRY_AFTER: _PAUSE}).changed(fix=self._look_at_log(context))
+        return not_yet(what, None, "Traefik to restart", retry_after=_PAUSE).changed(fix=self._look_at_log(context))
 
     def _look_at_log(self, context: Context) -> Fix:
         command = KUBECTL.line(context, "target", self.namespace, "logs", f"{self.workload_kind.lower()}/{self.workload}")

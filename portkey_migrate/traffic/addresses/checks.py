@@ -15,7 +15,7 @@ from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import CLUSTERS, OpenPort, value_at
 from portkey_migrate.core.model.inventory import TCP
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, unknown, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.network.route_addresses import published_addresses, readable
@@ -46,7 +46,7 @@ def clients_know_the_address(context: Context) -> CheckResult:
             staying.append(f"{name} has node port {listed(list(dict.fromkeys(numbers)))} on all nodes, including the K3s nodes")
     if external := _external_ips(context):
         staying.append(f"the external IP {listed(external)} is lost when K3s is decommissioned")
-    values = {"value": len(staying), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(staying), "threshold": 0, "cluster": "both"}
     if not staying:
         return ok("no IP address of the app was found that stays on K3s", **values)
     carried = sorted({port.protocol for port in inventory.open_ports if not port.moves and (port.protocol == TCP or port.is_forwarded)})
@@ -64,7 +64,7 @@ def node_ports_are_free(context: Context) -> CheckResult:
     ports = [port for port in inventory.open_ports if port.node_port and not (inventory.installed and port.addresses)]
     in_use = node_ports_in_use(context) if ports else {}
     taken = [port for port in ports if in_use.get(port.node_port, _name(port)) != _name(port)]
-    values = {"value": len(taken), "threshold": 0, "cluster": "target"}
+    values: Marks = {"value": len(taken), "threshold": 0, "cluster": "target"}
     if not taken and inventory.installed and (other := next((found for port in ports for found in other_node_port(port, context)), None)):
         return other
     if not taken:
@@ -146,11 +146,11 @@ def judge_move(context: Context, ports: Sequence[OpenPort], own_obstacles: Itera
         return pending(task, "Talos has no MetalLB or Cilium address pool")
     addresses = list(dict.fromkeys(port.addresses[0] for port in ports))
     obstacles = dict([*own_obstacles, *(obstacle for address in addresses for obstacle in _of_the_clusters(context, address))])
-    values = {"value": len(obstacles), "threshold": 0, "cluster": "both"}
+    values: Marks = {"value": len(obstacles), "threshold": 0, "cluster": "both"}
     if obstacles:
         return block("; ".join(obstacles), dict.fromkeys(obstacles.values()), **values)
     note = f"While {listed(addresses)} moves or is rolled back, it does not answer for a few seconds, and open connections to it are lost."
-    can_move = ok(f"{listed(addresses)} can move to Talos", **values, **{FOR_THE_QUESTION: note})
+    can_move = ok(f"{listed(addresses)} can move to Talos", **values, for_the_question=note)
     return worst_of([*dropped_by_cilium(context, ports), can_move], can_move)
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
@@ -54,7 +54,7 @@ class AllowSharing(OfServiceOnOneSide):
         what = f"Service {self.namespace}/{self.service} has not received {wanted or 'an IP address'} on Talos"
         if context.seconds_since(f"{self.name} {context.key}") > _PATIENCE:
             return warn(what)
-        return not_yet(what, replace(change.ref, name=""), "the load balancer on Talos", **{RETRY_AFTER: 1.0})
+        return not_yet(what, replace(change.ref, name=""), "the load balancer on Talos", retry_after=1.0)
 
 
 class ShareAddress(AllowSharing):

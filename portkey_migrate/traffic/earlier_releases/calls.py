@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps, is_node_ready
+from portkey_migrate.core.cluster.context import Context, begun_apps, is_node_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, lineage_of
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
@@ -81,7 +81,7 @@ class OpenToCalls(_CallStep):
         if context.seconds_since(f"began:{self.name}") >= _ADDRESS_TIMEOUT:
             return ok("gets no address, so a port of a node is used")
         watch = Ref(self.side, "Service", self.namespace, "")
-        return not_yet("has no address yet", watch, "an address for the Service", **{RETRY_AFTER: _ADDRESS_TIMEOUT})
+        return not_yet("has no address yet", watch, "an address for the Service", retry_after=_ADDRESS_TIMEOUT)
 
 
 class OpenNodePorts(_CallStep):

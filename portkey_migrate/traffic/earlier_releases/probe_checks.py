@@ -7,13 +7,13 @@ import hashlib
 import re
 from collections.abc import Callable
 from functools import wraps
-from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, of_app
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import Host, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
+from portkey_migrate.core.model.answers import Asked
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.traffic.earlier_releases.names import PROBE, PROBE_PATH, key_path, key_url
@@ -101,7 +101,7 @@ def target_ingress_answers(context: Context, address: str, host: Host) -> CheckR
     if not key:
         return block(f"the Ingress {on_target(context, host.namespace).name} of this move does not exist on the target", cluster="target")
     reply = context.fetch(address, host.name, probe_prefix(context, host.namespace) + key_path(key), port=host.public_port)
-    values: dict[str, Any] = {"value": reply.status, "threshold": f"redirect to {key_url(key)}", "address": address, "cluster": "target"}
+    values: Marks = {"value": reply.status, "threshold": f"redirect to {key_url(key)}", "cluster": "target"}
     if not _redirects(reply, key):
         return not_yet(
             f"the target's ingress, reached through the source, {reply.result}", waits_for="the ingress controllers to load the probe", **values
@@ -114,14 +114,14 @@ def target_ingress_answers(context: Context, address: str, host: Host) -> CheckR
                 "make both Secrets equal, then run the command again",
                 **values,
             )
-    return ok(f"{host.name} at {address} reaches the target's ingress", certificate=reply.certificate, **values)
+    return ok(f"{host.name} at {address} reaches the target's ingress", **values)
 
 
 @of_all_hosts
 def app_answers_on_target(context: Context, address: str, host: Host) -> CheckResult:
     """Each host of the app answers 2xx from the target, through the source's address, before users are routed to it."""
     reply = context.fetch(address, host.name, probe_prefix(context, host.namespace) + host.path, port=host.public_port)
-    values: dict[str, Any] = {"value": reply.status, "threshold": "2xx", "path": host.path, "address": address, "cluster": "target"}
+    values: Marks = {"value": reply.status, "threshold": "2xx", "details": Asked(address, host.path), "cluster": "target"}
     if reply.succeeded:
         return ok(f"{host.name}{host.path} on the target answers {reply.status}", **values)
     return not_yet(f"{host.name}{host.path} on the target {reply.result}, expected 2xx", waits_for="the app to answer", **values)
@@ -136,35 +136,36 @@ def app_answers_publicly(context: Context, address: str, host: Host) -> CheckRes
         if key
         else HttpReply(0, {}, b"", error="no probe Ingress on the target")
     )
-    values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the target", "cluster": "target"}
+    values: Marks = {"details": Asked(address, host.path), "threshold": "2xx by the target", "cluster": "target"}
     if not _redirects(mark, key):
         return not_yet(
             f"the route is not active yet: {key_path(key)} {mark.result}",
-            value=mark.status,
             waits_for="the source's ingress to load the route",
             **values,
-        )
+        ).having(value=mark.status)
     reply = context.fetch(address, host.name, host.path, port=host.public_port)
     if not reply.succeeded:
-        return not_yet(f"{host.name}{host.path} {reply.result} through the target", value=reply.status, waits_for="the app to answer", **values)
-    return ok(f"{host.name}{host.path} answers {reply.status}, served by the target", value=reply.status, **values)
+        return not_yet(f"{host.name}{host.path} {reply.result} through the target", waits_for="the app to answer", **values).having(
+            value=reply.status
+        )
+    return ok(f"{host.name}{host.path} answers {reply.status}, served by the target", **values).having(value=reply.status)
 
 
 @of_all_hosts
 def source_answers_publicly(context: Context, address: str, host: Host) -> CheckResult:
     """Users who connect to the source's address get 2xx from the source, on each host."""
-    values: dict[str, Any] = {"address": address, "path": host.path, "threshold": "2xx by the source", "cluster": "source"}
+    values: Marks = {"details": Asked(address, host.path), "threshold": "2xx by the source", "cluster": "source"}
     is_off = getattr(context.systems.get("target"), "has_ended", False)  # then only the source can answer
     key = "" if is_off else _key(context, host)
     if key:
         mark = context.fetch(address, host.name, key_path(key), port=host.public_port)
         if _redirects(mark, key) or not mark.status:
             what = "the target still answers" if mark.status else f"nothing answers ({mark.error})"
-            return not_yet(f"{what} at {address}", value=mark.status, waits_for="the source's ingress to load the route", **values)
+            return not_yet(f"{what} at {address}", waits_for="the source's ingress to load the route", **values).having(value=mark.status)
     reply = context.fetch(address, host.name, host.path, port=host.public_port)
     if not reply.succeeded:
-        return not_yet(f"{host.name}{host.path} {reply.result}", value=reply.status, waits_for="the app to answer", **values)
-    return ok(f"{host.name}{host.path} answers {reply.status}, served by the source", value=reply.status, **values)
+        return not_yet(f"{host.name}{host.path} {reply.result}", waits_for="the app to answer", **values).having(value=reply.status)
+    return ok(f"{host.name}{host.path} answers {reply.status}, served by the source", **values).having(value=reply.status)
 
 
 def hosts_answer_before_the_move(context: Context) -> CheckResult:
@@ -178,7 +179,7 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
             reply = context.fetch(inventory.source_address, host.name, host.path, port=host.public_port)
         if not reply.succeeded:
             failing.append(f"{host.name}{host.path} {reply.result}")
-    values = {"value": len(failing), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(failing), "threshold": 0, "cluster": "source"}
     if failing:
         fix = Fix("repair the app, or prepare it again with another `http:` path", f"migrate rollback {arguments(context.subject)} --to planned")
         return block("; ".join(failing), fix, **values)

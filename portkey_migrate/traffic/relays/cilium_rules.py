@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import RELAY_LABEL, to_name
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import AppInventory, Side, value_at
@@ -40,7 +40,7 @@ def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Cont
     name = f"Cilium follows {step} {context.key}"
     if known := context.state(_Comparisons).get(name):
         return _with_comparison(pause, known)
-    left = pause.values.get(RETRY_AFTER, 0.0)
+    left = pause.retry_after or 0.0
     try:
         agents = _agents(side, context) if context.inventory is not None else ()  # early, so that a cluster without Cilium loses no time
         if not agents:
@@ -69,7 +69,7 @@ def _compare_tables(side: Side, agents: Sequence[Object], context: Context, *, g
         return ok("Cilium has followed" if all(tables) else "Cilium could not be asked whether it has followed")
     if gives_up:
         return warn(f"{lag} after {LONGEST_LAG:.0f} s, so connections there can fail")
-    return not_yet(lag, None, "Cilium to follow", **{RETRY_AFTER: _NEXT_LOOK})
+    return not_yet(lag, None, "Cilium to follow", retry_after=_NEXT_LOOK)
 
 
 def _agents(side: Side, context: Context) -> list[Object]:

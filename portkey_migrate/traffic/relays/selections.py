@@ -6,7 +6,7 @@ answering at once. So a Service first selects only the relays, and gets its own 
 
 from collections.abc import Mapping
 
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
+from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.relays import ACTIVE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
@@ -82,7 +82,7 @@ class SelectOnlyRelays(_Selection):
         """An operator may restore the selector at once. The app then ends as in a rolling update."""
         settle = 0.0 if (change.before or {}).get(ONLY_RELAYS) else self.settle
         left = settle - context.seconds_since(f"{self.name} {context.key}")
-        pause = ok() if left <= 0 else not_yet("the app may still get requests", None, "ingress controllers to follow", **{RETRY_AFTER: left})
+        pause = ok() if left <= 0 else not_yet("the app may still get requests", None, "ingress controllers to follow", retry_after=left)
         return once_cilium_follows(pause, self.side, self.name, context) if settle else pause
 
 

@@ -13,7 +13,7 @@ from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_it
 from portkey_migrate.core.cluster.names import fence_label, fence_policy_name
 from portkey_migrate.core.model import Change, Member, Observation, unflatten
 from portkey_migrate.core.model.inventory import BY_POLICY
-from portkey_migrate.data.downtime import HAS_PROBES, POD_SECONDS, downtime_fits_the_limit, start_fits_the_limit
+from portkey_migrate.data.downtime import MeasuredStart, downtime_fits_the_limit, start_fits_the_limit
 from portkey_migrate.data.writers import source_is_quiet, target_is_quiet
 from portkey_migrate.inspection.objects.metadata import carried_metadata
 from portkey_migrate.inspection.workloads.pod_problems import explain
@@ -107,9 +107,9 @@ def test_slow_start_is_recorded_and_blocks_only_a_downtime(clusters):
     slow["status"]["containerStatuses"][0]["state"] = {"running": {"startedAt": "2026-01-10T08:00:00Z"}}
     slow["status"]["conditions"][0]["lastTransitionTime"] = "2026-01-10T08:06:00Z"
     assert start_fits_the_limit(replace(clusters.context(), rollback_seconds=60)).fix == "phases/apps.yaml: outage: 10m"
-    assert start_fits_the_limit(clusters.context()).values[POD_SECONDS] == 360
+    assert MeasuredStart.of(start_fits_the_limit(clusters.context())).pod_seconds == 360
     slow["spec"]["terminationGracePeriodSeconds"] = 600
-    assert start_fits_the_limit(clusters.context()).values[POD_SECONDS] == 600
+    assert MeasuredStart.of(start_fits_the_limit(clusters.context())).pod_seconds == 600
 
 
 def test_estimate_counts_the_stop_of_each_running_workload(clusters):
@@ -169,7 +169,7 @@ def test_replicas_on_talos_need_the_label_the_policy_and_its_binding(clusters, l
 @pytest.mark.parametrize(("probe", "counts"), [("readinessProbe", True), ("startupProbe", True), ("livenessProbe", False)])
 def test_it_is_recorded_whether_ready_pods_have_started(clusters, probe, counts):
     clusters.source.get("Pod", "vaultwarden-1")["spec"]["containers"][0][probe] = {"tcpSocket": {"port": 80}}
-    assert start_fits_the_limit(clusters.context()).values[HAS_PROBES] is counts
+    assert MeasuredStart.of(start_fits_the_limit(clusters.context())).has_probes is counts
 
 
 @pytest.mark.parametrize(

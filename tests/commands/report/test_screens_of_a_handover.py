@@ -19,7 +19,8 @@ from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.core.errors import Blocked, FailedMove, LogExcerpt, NeedsOperator, NotVerified, RolledBack
 from portkey_migrate.core.hints import Hint, LookAtPod
 from portkey_migrate.core.model import Change, Ref
-from portkey_migrate.core.model.results import VOLUME_MACHINES, CheckResult, block, ok
+from portkey_migrate.core.model.results import CheckResult, block, ok
+from portkey_migrate.core.model.shown_details import OldVolumes
 from portkey_migrate.core.model.tasks import STOPPED_NODE
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.expected_downtime import expected_downtimes
@@ -378,7 +379,7 @@ def test_last_server_that_has_kept_its_disk_can_start_k3s_without_an_erased_agen
 def test_all_screens_name_the_machine_that_has_left_with_an_old_volume(snapshots, now):
     snapshot = snapshots["handover-in-the-soak"]()
     nodes = [Subject("node", name, state, 1, "convert", since=now) for name, state in (("metal0", "k3s"), ("metal1", "joined"))]
-    record = CheckRecord("app/vaultwarden", "rollback-is-possible", ok(**{VOLUME_MACHINES: ["metal1"]}), now)
+    record = CheckRecord("app/vaultwarden", "rollback-is-possible", ok(details=OldVolumes(["metal1"])), now)
     past = replace(snapshot.past[record.subject], check_records=[record])
     snapshot = replace(snapshot, subjects=[*snapshot.subjects, *nodes], past={record.subject: past})
     facts, _ = _facts(snapshot, now)

@@ -11,11 +11,12 @@ from portkey_migrate.commands.session.finish import _exposed_files
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Observation, Ref
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, SEND_AGAIN, ok
+from portkey_migrate.core.model.kept_files import FinishedPass
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.copy.checks import copy_back_can_connect, copy_back_can_keep_files
 from portkey_migrate.data.copy.copies import HELPERS, Pass
 from portkey_migrate.data.copy.kept_place import NO_STORE
-from portkey_migrate.data.copy.steps import NO_RETURN, CopyVolume
+from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves.finish.discovery import kept_files, stores
@@ -94,7 +95,7 @@ def test_full_store_stops_a_copy_back(home, is_down):
     change = home.start(EARLY)
     home.answer("target", error="The other place has 5 bytes free", reason="no-room-to-keep")
     result = home.verify(EARLY, change)
-    assert (result.verdict, result.values.get(SEND_AGAIN), "5 bytes free" in result.message) == ("block", None, True)
+    assert (result.verdict, result.send_again, "5 bytes free" in result.message) == ("block", False, True)
     assert cannot_keep(SimpleNamespace(result=result))
 
 
@@ -106,7 +107,7 @@ def test_slow_pull_does_not_cost_the_store(home):
     home.verify(BACK, change)
     home.clock.sleep(900)
     result = home.verify(BACK, change)
-    assert (result.verdict, result.values.get(SEND_AGAIN)) == ("not-yet", None)
+    assert (result.verdict, result.send_again) == ("not-yet", False)
     assert result.message.endswith("on K3s pulls its image")
 
 
@@ -153,13 +154,13 @@ def test_copy_back_of_files_that_were_not_measured_gets_a_claim_as_large_as_that
     assert options(home) == "--store /store --keep-in /store"
     home.answer("target", **DONE, kept={"folder": "/store", "files": 2, "bytes": 0})
     result = home.verify(BACK, change)
-    assert result.values[LEFTOVER_TEXT].endswith("is kept in PVC notes/pm-kept-notes on K3s (2 files, 0.0 MiB in all)")
+    assert result.leftover_text.endswith("is kept in PVC notes/pm-kept-notes on K3s (2 files, 0.0 MiB in all)")
     assert result.fix == "kubectl --context source -n notes delete pvc pm-kept-notes"
 
 
 @pytest.mark.parametrize("why", OBSTACLES)
 def test_known_lack_of_a_store_refuses_a_rollback_and_the_move(home, why):
-    home.results[f"copy-again:source/{APP}"] = ok(**{NO_RETURN: ""})
+    home.results[f"copy-again:source/{APP}"] = ok(details=FinishedPass(no_return=""))
     change = home.start(TIMED)
     home.answer(**DONE)
     home.results[TIMED.name] = home.verify(TIMED, change)
@@ -175,7 +176,7 @@ def test_known_lack_of_a_store_refuses_a_rollback_and_the_move(home, why):
         result = check(home.context())
         assert (result.verdict, why in result.message, "- app/notes:copy-back:notes/notes" in result.fix) == ("block", True, True)
     home.plan = accepting(home.plan, "app/notes:copy-back:notes/notes")
-    assert why in copy_back_can_connect(home.context()).values[FOR_THE_QUESTION]
+    assert why in copy_back_can_connect(home.context()).for_the_question
 
 
 def test_named_claim_that_the_app_mounts_is_no_protection(home):
@@ -251,7 +252,7 @@ def test_empty_store_is_deleted_after_a_restore_whose_pod_still_counts_as_runnin
 
 
 def test_finish_finds_the_store_on_its_own_cluster_while_it_exists(home):
-    rows = [SimpleNamespace(item=to_data(BACK), change=home.start(BACK), result=ok(**{LEFTOVER: "/store"}))]
+    rows = [SimpleNamespace(item=to_data(BACK), change=home.start(BACK), result=ok(leftover="/store"))]
     context = home.context()
     context.migration = SimpleNamespace(sent_rows=lambda: rows)
     assert (stores(context, "source"), stores(context, "target"), kept_files(context)) == ([STORE], [], [])
@@ -260,7 +261,7 @@ def test_finish_finds_the_store_on_its_own_cluster_while_it_exists(home):
 
 
 def test_archive_of_an_earlier_release_is_named_until_a_copy_finds_it_gone(home):
-    rows = [SimpleNamespace(item=to_data(BACK), result=ok(**{LEFTOVER: ARCHIVE}))]
+    rows = [SimpleNamespace(item=to_data(BACK), result=ok(leftover=ARCHIVE))]
     snapshot = SimpleNamespace(finish=None, past={"app/notes": SimpleNamespace(rows=rows)})
     context = home.context()
     context.migration = SimpleNamespace(sent_rows=lambda: rows)

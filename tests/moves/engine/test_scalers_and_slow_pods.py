@@ -5,12 +5,11 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.workloads.scaling import scale
-from portkey_migrate.core.cluster.context import RETRY_AFTER
 from portkey_migrate.core.items import Check, undo
 from portkey_migrate.core.model import Member
 from portkey_migrate.core.model.results import not_yet, ok
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.data.downtime import HAS_PROBES, POD_SECONDS
+from portkey_migrate.data.downtime import MeasuredStart
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import kinds, methods, registry
 from tests.support.toy_moves import APP, FOUND, PLAN, advance, rollback, run_until_done
@@ -113,7 +112,7 @@ def test_rollback_starts_what_a_scaler_has_stopped_first(running):
 @STARTS
 @pytest.mark.parametrize(("limit", "measured", "seconds"), [(1800, 0, 1500), (60, 400, 700), (60, 1, 290)])
 def test_start_gets_the_limit_or_twice_the_measurement_or_five_minutes(stopped, monkeypatch, start, limit, measured, seconds):
-    monkeypatch.setattr(Journal, "passed_entry_check", lambda *_: ok(**{POD_SECONDS: measured}))
+    monkeypatch.setattr(Journal, "passed_entry_check", lambda *_: ok(details=MeasuredStart(measured)))
     stopped.plan, stopped.toy.start_seconds = replace(PLAN, apps={"x": replace(APP, outage=limit)}), seconds
     run_until_done(stopped, start)
     assert stopped.clock.at >= seconds
@@ -122,13 +121,17 @@ def test_start_gets_the_limit_or_twice_the_measurement_or_five_minutes(stopped, 
 @pytest.mark.parametrize(("start", "name"), [(advance("started"), "app-answers-on-target"), (rollback("planned"), "source-answers")])
 @pytest.mark.parametrize(
     ("recorded", "limit", "seconds", "is_awaited"),
-    [(None, 60, 290, True), (ok(**{HAS_PROBES: False}), 900, 800, True), (ok(**{HAS_PROBES: True}), 900, 200, False)],
+    [
+        (None, 60, 290, True),
+        (ok(details=MeasuredStart(has_probes=False)), 900, 800, True),
+        (ok(details=MeasuredStart(has_probes=True)), 900, 200, False),
+    ],
 )
 def test_app_without_a_probe_gets_the_time_of_a_start_to_answer(running, monkeypatch, start, name, recorded, limit, seconds, is_awaited):
     stop, by_id = scale("source", INVENTORY, up=False), registry.check_by_id
     forward, back = {"prepared": stop, "started": [Check(name)]}, {"prepared": [], "planned": [*undo(stop), Check(name)]}
     methods.METHODS["toy"] = Method("toy", lambda *_: forward, lambda *_: back, 0.0, (), {})
-    answers = replace(by_id(name), run=lambda _: ok() if running.clock.at >= seconds else not_yet("502", **{RETRY_AFTER: 10}))
+    answers = replace(by_id(name), run=lambda _: ok() if running.clock.at >= seconds else not_yet("502", retry_after=10))
     answers.run.__doc__ = by_id(name).summary
     monkeypatch.setattr(registry, "check_by_id", lambda id_: answers if id_ == name else by_id(id_))
     monkeypatch.setattr(Journal, "passed_entry_check", lambda *_: recorded)

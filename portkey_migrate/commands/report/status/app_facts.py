@@ -12,7 +12,10 @@ from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransit
 from portkey_migrate.core import text as core_text
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import kept_files
+from portkey_migrate.core.model.answers import Asked
 from portkey_migrate.core.model.effects import POSTPONED, end_of_rollbacks
+from portkey_migrate.core.model.kept_files import finished_pass
+from portkey_migrate.core.model.shown_details import LastBackup, OldestSnapshot, SavedSnapshot, UsedNodes
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import outages, waits
@@ -75,17 +78,13 @@ class _RecordedFacts:
         return f"before the restore at {words.clock(row.done_at, self.now, self.tz)}" if is_restored(row) else self.when(row.done_at)
 
 
-def _values(row: Any) -> dict[str, Any]:
-    return dict(row.result.values) if row is not None and row.result is not None else {}
-
-
 def _data(facts: _RecordedFacts, moving: OpenTransition | None, serves: str, *, begun: bool) -> str:
     """Which checks of the data passed, where and when."""
     if serves == "nobody":
         before = source_node(facts.past.rows)
         opened = f"before the outage only {before} had the RBD image open; now " if before else ""
         return f"{opened}{serving.describe_writer(moving, past=facts.past)}"
-    if (relocated := facts.row("copies:machine")) is not None and "sha256" in _values(relocated):
+    if (relocated := facts.row("copies:machine")) is not None and finished_pass(relocated.result).sha256:
         return f"copied to the other node, where all files have the same checksums ({_amounts(facts, relocated)}); {facts.when_done(relocated)}"
     check = facts.row("one-writer:target", "one-writer:source")
     if check is None and (copied := facts.row("copies:target", "copies:source")) is not None:
@@ -97,8 +96,8 @@ def _data(facts: _RecordedFacts, moving: OpenTransition | None, serves: str, *, 
         return "unknown: no check is recorded" if begun else "not checked yet"
     side = effect(check).partition(":")[2]
     answer = facts.row(f"answers:{side}", f"serves:{side}")
-    nodes = _values(check).get("nodes") or []
-    opened = f"only {listed([str(one) for one in nodes])} has the RBD image open" if nodes else str(check.result.message or "checked")
+    nodes = (UsedNodes.of(check.result) or UsedNodes()).nodes
+    opened = f"only {listed(nodes)} has the RBD image open" if nodes else str(check.result.message or "checked")
     return f"{opened}, {answered(answer)}contents not checked; last check {facts.when_done(check)}"
 
 
@@ -112,8 +111,8 @@ def _amounts(facts: _RecordedFacts, last: Any) -> str:
 
 def answered(row: Any) -> str:
     """`/alive answers 200, ` if a check of the app is recorded, else ""."""
-    values = _values(row)
-    return f"{values.get('path') or '/'} answers {values['value']}, " if values.get("value") else ""
+    asked = Asked.of(row.result) if row is not None else None
+    return f"{asked.path or '/'} answers {row.result.value}, " if asked and row.result.value else ""
 
 
 def _users(facts: _RecordedFacts, serves: str) -> str:
@@ -122,15 +121,15 @@ def _users(facts: _RecordedFacts, serves: str) -> str:
     row = facts.row("serves:target", "serves:source")
     if row is None:
         return f"served by {serves}, not checked yet" if serves else ""
-    address = _values(row).get("address", "")
-    entry = f"the K3s ingress{f' ({address})' if address else ''}"
+    asked = Asked.of(row.result) or Asked()
+    entry = f"the K3s ingress{f' ({asked.address})' if asked.address else ''}"
     if CLUSTERS.get(effect(row).partition(":")[2]) != serves:
         return f"served by {serves}, not checked since the last change"
-    if row.name.startswith("app-runs-on-") or _values(row).get("without_route"):
+    if row.name.startswith("app-runs-on-") or asked.without_route:
         return f"served by {serves}, without an ingress; last check {facts.when_done(row)}"
     path = f", also through {entry}" if serves == "Talos" else f" through {entry}"
-    if _values(row).get("direct"):
-        path = f" at {address}"
+    if asked.direct:
+        path = f" at {asked.address}"
     return f"served by {serves}{path}; last check {facts.when_done(row)}"
 
 
@@ -205,11 +204,11 @@ def _backup(facts: _RecordedFacts) -> str:
     for what, label in (("backed-up:target", "first backup on Talos"), ("backed-up:source", "safety backup before the outage")):
         row = facts.row(what)
         if row is not None:
-            snapshot = _values(row).get("snapshot")
-            known.append((row.done_at, f"{label} {facts.when_done(row)}{f', restic snapshot {snapshot}' if snapshot else ''}"))
+            saved = SavedSnapshot.of(row.result)
+            known.append((row.done_at, f"{label} {facts.when_done(row)}{f', restic snapshot {saved.snapshot}' if saved else ''}"))
     fresh = facts.entry_checks.get("scheduled-backup:source")
-    if fresh is not None and fresh.result.passes and fresh.result.values.get("ended"):
-        ended = datetime.fromisoformat(str(fresh.result.values["ended"]))
+    if fresh is not None and fresh.result.passes and (last := LastBackup.of(fresh.result)):
+        ended = datetime.fromisoformat(last.ended)
         known.append((ended, f"last scheduled backup {facts.when(ended)}"))
     elif fresh is not None and not known:
         return f"{'' if fresh.result.passes else 'check failed: '}{fresh.result.message}; checked {facts.when(fresh.at)}"
@@ -221,9 +220,9 @@ def _vm_snapshots(facts: _RecordedFacts) -> str:
     check = facts.entry_checks.get("vm-snapshots:proxmox")
     if check is None:
         return ""
-    oldest = check.result.values.get("oldest")
+    oldest = (OldestSnapshot.of(check.result) or OldestSnapshot(None)).oldest
     found = check.result.message.partition(", the oldest is ")[0]  # that age is the one at the time of the check
-    made = f", the oldest from {facts.when(datetime.fromisoformat(str(oldest)))}" if oldest else ""
+    made = f", the oldest from {facts.when(datetime.fromisoformat(oldest))}" if oldest else ""
     return f"{found}{made}; checked {facts.when(check.at)}"
 
 
@@ -249,7 +248,7 @@ def _leftovers(facts: _RecordedFacts) -> str:
 def _old_files(facts: _RecordedFacts) -> str:
     """Where rollbacks have kept what they replaced. Only a copy looks into the volumes."""
     copies_back = (row for row in facts.past.rows if effect(row) == "copies:source" or row.name.startswith("copy-restore:"))
-    stores = dict.fromkeys(filter(None, (_values(row).get(kept_files.STORE) for row in copies_back)))
+    stores = dict.fromkeys(filter(None, (finished_pass(row.result).store for row in copies_back)))
     places = [f"PVC {store} on K3s" for store in stores]
     places += [f"{found}, which the app can read" for found in kept_files.exposed(facts.past.rows)]
     return f"unless deleted since: {'; '.join(places)}" if places else ""

@@ -6,22 +6,22 @@ An export contains the values of Secrets. It exists only in memory and in an enc
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, replace
+from http import HTTPStatus
 from typing import Any, NoReturn
 from urllib.parse import unquote
 
 from portkey_migrate.core.errors import SendRefused, Unreachable
 from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Change, Observation, value_at
-from portkey_migrate.core.model.kind_names import BARE_KINDS
+from portkey_migrate.systems.earlier_releases.exports import with_kinds
 from portkey_migrate.systems.kube import journal_secrets
 from portkey_migrate.systems.kube.api import Kube
-from portkey_migrate.systems.kube.catalog import Kind, ServedKinds, kind_of
+from portkey_migrate.systems.kube.catalog import Kind, ServedKinds
 from portkey_migrate.systems.kube.http_client import ApiReply
 from portkey_migrate.systems.kube.listings import PASSING, list_everything
 
 _KINDS = "/kinds"  # the key of the list of kinds; no API has this path
 _CERTIFICATES = "/certificates"
-_OK, _NOT_FOUND = 200, 404
 
 
 def export(kube: Kube, certificates: Mapping[str, Any] | None = None, may_lack: Callable[[str], bool] = lambda _: False) -> str:
@@ -50,19 +50,6 @@ def _has_journal(kind: Kind, item: Mapping[str, Any]) -> bool:
     return journal_secrets.holds_a_copy(kind.name, item["metadata"].get("namespace", ""), item["metadata"]["name"])
 
 
-def _kinds_by_path(saved: Mapping[str, Any]) -> list[Kind]:
-    """The kinds of an export by a release that saved no list of them. It knew only kinds with bare names."""
-    by_resource = {(kind.group, kind.resource): kind for kind in map(kind_of, BARE_KINDS)}
-    kinds = []
-    for path, items in saved.items():
-        if path not in ("/version", _CERTIFICATES):
-            *front, version, resource = path.strip("/").split("/")
-            kind = by_resource[front[1] if front[0] == "apis" else "", resource]
-            namespaced = "namespace" in items[0]["metadata"] if items else kind.namespaced
-            kinds.append(replace(kind, versions=(version,), namespaced=namespaced, verbs=("create", "list")))
-    return kinds
-
-
 class ExportedKube(Kube):
     """Answers reads from an export, and refuses everything else."""
 
@@ -70,33 +57,30 @@ class ExportedKube(Kube):
     is_export = True  # read by `Context.has_objects_of_k3s`
 
     def use(self, text: str) -> ExportedKube:
-        self._saved: Mapping[str, Any] = json.loads(text)
+        self._saved: Mapping[str, Any] = with_kinds(json.loads(text), _KINDS)
         return self
 
     def certificates(self) -> Mapping[str, Any]:
         return dict(self._saved.get(_CERTIFICATES, {}))
 
     def _discover(self, group: str | None) -> ServedKinds:
-        if _KINDS in self._saved:
-            kinds = [Kind(**{**kind, "versions": tuple(kind["versions"]), "verbs": tuple(kind["verbs"])}) for kind in self._saved[_KINDS]]
-        else:
-            kinds = _kinds_by_path(self._saved)
+        kinds = [Kind(**{**kind, "versions": tuple(kind["versions"]), "verbs": tuple(kind["verbs"])}) for kind in self._saved[_KINDS]]
         return ServedKinds({kind.name: kind for kind in kinds})
 
     def read_request(self, method: str, path: str, what: str, *, query: Mapping[str, str] | None = None, **_: Any) -> ApiReply:
         if method != "GET":
             self._refuse(what)
         if path == "/version":
-            return _reply(_OK, self._saved[path])
+            return _reply(HTTPStatus.OK, self._saved[path])
         front, namespace, kind, name = _split(path)
         items = self._saved.get(f"{front}{kind}")
         if items is None:
-            return _reply(_NOT_FOUND, {"kind": "Status"})
+            return _reply(HTTPStatus.NOT_FOUND, {"kind": "Status"})
         found = [one for one in items if namespace in ("", one["metadata"].get("namespace", "")) and _selected(one, query or {})]
         if not name:
-            return _reply(_OK, {"items": found, "metadata": {}})
+            return _reply(HTTPStatus.OK, {"items": found, "metadata": {}})
         one = next((one for one in found if one["metadata"]["name"] == name), None)
-        return _reply(_OK, one) if one is not None else _reply(_NOT_FOUND, {"kind": "Status", "details": {"name": name}})
+        return _reply(HTTPStatus.OK, one) if one is not None else _reply(HTTPStatus.NOT_FOUND, {"kind": "Status", "details": {"name": name}})
 
     def get_unchecked(self, path: str, what: str, query: Mapping[str, str] | None = None, timeout: float = 0.0) -> ApiReply:
         self._refuse(what)

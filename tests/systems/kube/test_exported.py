@@ -76,6 +76,7 @@ def test_export_without_a_list_of_kinds_can_be_read(api):
     kube = opened(api, json.dumps(saved))
     assert kube.read(Ref("source", "HelmRelease", "notes", "notes")).uid == "u-4"
     assert {manifest["kind"] for manifest in kube.all_objects()["objects"]} == {"Secret", "HelmRelease"}
+    assert kube.list("NetworkPolicy")[0] == []
 
 
 def test_objects_are_read_as_before_and_nobody_is_asked(api: Api) -> None:

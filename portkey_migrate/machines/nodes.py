@@ -39,21 +39,26 @@ class Cordon(NodeStep):
         return {"spec.unschedulable": True} if observed.object is not None else None
 
 
-class RemoveEtcdMember(Step):
+class K3sNodeStep(Step):
+    """A step on the Node of a machine that leaves K3s, or returns to it."""
+
+    name_format = "{kind}:{node}"
+    timeout = 300.0
+    node: str
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", "Node", "", self.node)
+
+
+class RemoveEtcdMember(K3sNodeStep):
     """Asks K3s to remove a server from etcd while it runs. Needed with two servers, because one alone could not remove the other.
 
     The check `k3s-member-is-removed` waits for it. The server can join again (`JoinThrough`).
     """
 
     kind = "remove-etcd-member"
-    name_format = "remove-etcd-member:{node}"
     #: K3s deletes the annotation when it has removed the member.
     on_rollback = OnRollback.NOTHING
-    timeout = 300.0
-    node: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("source", "Node", "", self.node)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {_REMOVE: "true"}
@@ -67,22 +72,16 @@ class RemoveEtcdMember(Step):
         return ok() if self.reason_to_leave(context) else super().verify(change, context)
 
 
-class ForgetEarlierRemoval(Step):
+class ForgetEarlierRemoval(K3sNodeStep):
     """Deletes the name of a removed etcd member from a Node that has joined again. With it, K3s would skip the next removal.
 
     A conversion does so too, because whoever removes a member and lets it join again leaves that name (facts/k3s#removing-a-server).
     """
 
     kind = "forget-earlier-removal"
-    name_format = "{kind}:{node}"
     #: The name is that of a member that no longer exists.
     on_rollback = OnRollback.NOTHING
     sharing = Sharing.WITH_CONTROLLERS
-    timeout = 300.0
-    node: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("source", "Node", "", self.node)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         """Old versions of K3s keep the request, and would carry it out again if only the name were deleted."""
@@ -109,21 +108,15 @@ class DeleteNode(NodeStep):
         return None
 
 
-class RestoreLabelsAndTaints(Step):
+class RestoreLabelsAndTaints(K3sNodeStep):
     """Gives a Node that K3s has registered again the labels and taints that it had before it was deleted.
 
     Part of a rollback (facts/k3s#what-a-returning-node-loses).
     """
 
     kind = "restore-labels-and-taints"
-    name_format = "{kind}:{node}"
     #: It restores what the Node had.
     on_rollback = OnRollback.NOTHING
-    timeout = 300.0
-    node: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("source", "Node", "", self.node)
 
     def wanted(self, machine: NodeInventory) -> tuple[Mapping[str, str], Sequence[Mapping[str, str]]]:
         return machine.labels, machine.taints

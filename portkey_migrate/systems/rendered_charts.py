@@ -7,10 +7,10 @@ from typing import Any, NamedTuple
 
 import yaml
 
+from portkey_migrate.core.cluster.managed_fields import Object
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.systems import helm_yaml
 
-Manifest = Mapping[str, Any]
 _SEPARATOR = re.compile(r"^---[ \t]*$", re.MULTILINE)
 _SOURCE = re.compile(r"^# Source: (.*)$", re.MULTILINE)
 _OF_THE_FOLDER = re.compile(r"[^/]+(/charts/[^/]+)*/crds/")
@@ -18,7 +18,7 @@ _HOOK = "helm.sh/hook"
 
 
 class RenderedObject(NamedTuple):
-    manifest: Manifest
+    manifest: Object
     is_of_the_folder: bool = False  # a definition in `crds`. Helm creates it first, and does not own it
     has_certificate: bool = False  # of a Secret
 
@@ -31,7 +31,7 @@ class RenderedObject(NamedTuple):
         return not (self.is_of_the_folder or self.is_hook)
 
 
-def objects_in(output: str, masked: Callable[[Manifest], Manifest]) -> list[RenderedObject]:
+def objects_in(output: str, masked: Callable[[Object], Object]) -> list[RenderedObject]:
     """`masked` replaces the values of a Secret. Raises `Blocked`, and never quotes the output."""
     objects = []
     source = ""
@@ -46,7 +46,7 @@ def objects_in(output: str, masked: Callable[[Manifest], Manifest]) -> list[Rend
     return objects
 
 
-def _manifests(text: str, source: str) -> Iterator[Manifest]:
+def _manifests(text: str, source: str) -> Iterator[Object]:
     try:
         document = helm_yaml.document(text)
     except yaml.YAMLError, ValueError:
@@ -58,7 +58,7 @@ def _manifests(text: str, source: str) -> Iterator[Manifest]:
             yield {**manifest, "metadata": {field: value for field, value in manifest["metadata"].items() if value is not None}}
 
 
-def _as_stored(secret: Manifest) -> dict[str, Any]:
+def _as_stored(secret: Object) -> dict[str, Any]:
     """The API server moves `stringData` into `data`, and ignores line breaks in base64."""
     data = {name: "".join(str(value).split()) for name, value in (secret.get("data") or {}).items() if value}
     data |= {name: base64.b64encode(str(text).encode()).decode() for name, text in (secret.get("stringData") or {}).items() if text}

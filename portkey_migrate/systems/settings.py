@@ -20,7 +20,7 @@ file if it has the context. The file contains no secrets, only references to the
 import os
 import re
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -36,6 +36,7 @@ from portkey_migrate.core.ports import RunCommand
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.systems.local import credential_files
 from portkey_migrate.systems.local.credential_files import require_private
+lazy from portkey_migrate.systems.helm import texts_in
 
 SIDES = ("source", "target")
 _OTHER_KEYS = ("proxmox", "ceph", "hosts", "talos", "exports", "repo", "notify", "alertmanager", "passphrase")
@@ -211,7 +212,7 @@ class Settings:
     def secret_values(self, run: RunCommand, contexts: Mapping[str, KubeContext]) -> tuple[str, ...]:
         """Secrets that the output of a command could contain, the longest first: behind references in the settings, and in the kubeconfigs."""
         found = set(self.resolved)
-        for reference in _texts(self.values):
+        for reference in texts_in(self.values):
             if reference.startswith(("env:", "file:")):  # `cmd:` may ask for a security key; it was read if anything has used it
                 with suppress(MigrateError):
                     found.add(resolve_secret(reference, run, self.path))
@@ -379,12 +380,3 @@ def _read(path: Path, home: Path) -> dict[str, Any]:
         if own.startswith("~/"):
             values[side]["kubeconfig"] = str(home / own[2:])
     return values
-
-
-def _texts(value: Any) -> Iterator[str]:
-    """All texts in the settings."""
-    if isinstance(value, Mapping):
-        for one in value.values():
-            yield from _texts(one)
-    elif isinstance(value, str):
-        yield value

@@ -3,15 +3,15 @@
 import json
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import IPv4Address, ip_interface
 from pathlib import PurePosixPath
 from shlex import quote
-from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.managed_fields import Object
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model.hardware import VLAN, Disk, Hardware, Link, Route
 from portkey_migrate.systems.k3s.hosts import Hosts, hosts_of
@@ -96,7 +96,6 @@ def ipv4_addresses(words: Iterable[str]) -> list[str]:
 
 # ---- the whole machine ----
 
-Object = Mapping[str, Any]
 
 _JSON_COMMANDS = (
     "lsblk --json --bytes --paths --output NAME,TYPE,SIZE,RO,TRAN,MODEL,SERIAL,WWN,FSTYPE,LABEL,PARTLABEL,UUID,MOUNTPOINT",

@@ -1,14 +1,14 @@
 """Asks a node which programs listen in its network, and which containers run outside K3s (facts/k3s#programs-beside-k3s)."""
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.text import visible
+from portkey_migrate.systems.k3s.k3s_service import Read
 
-Read = Callable[[str], str]
 ANY_ADDRESS = ("0.0.0.0", "*", "[::]", "255.255.255.255")  # noqa: S104 (they are read, not bound)
 
 _FAILED = "-- failed: "

@@ -16,9 +16,8 @@ lazy import pyrage
 from portkey_migrate.core.errors import SendRefused, Usage
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.ports import System
-from portkey_migrate.core.syncing import sync_folder
+from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.local.credential_files import write_private
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 
 SYSTEM: Final = "object-file"
@@ -47,15 +46,12 @@ class ObjectFile(System):
     def send(self, change: Change, observed: Observation, token: str) -> str:
         """An earlier export stays until the new one is complete."""
         content = {**json.loads(self.objects()), _SAVED: (change.after or {})["saved"]}
-        new = self.state / f"{FILE}.new"
         try:
             if not self.credentials.digest(KEY):
                 self.credentials.create(KEY, f"{pyrage.x25519.Identity.generate()}\n")
-            write_private(new, [pyrage.encrypt(gzip.compress(json.dumps(content).encode()), [self._identity().to_public()])])
-            new.replace(self.state / FILE)
-            sync_folder(self.state)
+            replace_file(self.state / FILE, pyrage.encrypt(gzip.compress(json.dumps(content).encode()), [self._identity().to_public()]))
         except OSError as error:
-            raise SendRefused(0, "File", f"{error.filename or new} cannot be written: {error.strerror}") from None
+            raise SendRefused(0, "File", f"{error.filename or FILE} cannot be written: {error.strerror}") from None
         return ""
 
     def _identity(self) -> pyrage.x25519.Identity:

@@ -8,6 +8,7 @@ import math
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from http import HTTPStatus
 from typing import Any, NoReturn
 
 from portkey_migrate.core.cluster.managed_fields import MANAGERS
@@ -40,8 +41,6 @@ _RETRY_DELAYS = (0.01, 1.2)  # seconds before a read is repeated; a single error
 PATIENCE = 10.0  # seconds for which a read waits for a cluster that has answered before: a restart of its API server, or a new etcd leader
 _PROBE_TIMEOUT = 5.0
 _PAGE_SIZE = "500"
-_UNAUTHORIZED, _NOT_FOUND, _CONFLICT, _TOO_MANY_REQUESTS, _SERVER_ERROR = 401, 404, 409, 429, 500
-_BAD_REQUEST, _INVALID = 400, 422
 _GRACE = 5.0  # seconds that the server has to end a watch after its timeout
 _POLL_INTERVAL = 0.5  # seconds between two reads if a watch cannot be opened
 #: For each kind of our own: the kind of Kubernetes that it is made from.
@@ -204,14 +203,14 @@ class Kube(KubeQuestions, ContainerLogs):
                 pause = reply.retry_after
                 if not reply.is_passing_error:
                     self._is_up = True
-                    if reply.ok or status == _NOT_FOUND or method == "POST":
+                    if reply.ok or status == HTTPStatus.NOT_FOUND or method == "POST":
                         return reply
                     raise Unreachable(f"the {self.side} cluster refused the request for {what}", why=last, status=status)
             if attempt < len(_RETRY_DELAYS):
                 self._clock.sleep(max(_RETRY_DELAYS[attempt], pause))
             elif answers_others or not (answers_others := self._outwait_outage()):
                 break
-        if answers_others and status not in (0, _UNAUTHORIZED):
+        if answers_others and status not in (0, HTTPStatus.UNAUTHORIZED):
             raise Unreachable(f"the {self.side} cluster cannot serve the request for {what}", why=last, fails_alone=True)
         raise self._failure(what, last, status)
 
@@ -263,7 +262,7 @@ class Kube(KubeQuestions, ContainerLogs):
     def _failure(self, what: str, why: str, status: int) -> Unreachable:
         """Credentials that have never worked are refused. A later 401 can pass, and says nothing about the role."""
         is_outage = self.has_answered
-        if status == _UNAUTHORIZED:
+        if status == HTTPStatus.UNAUTHORIZED:
             problem = f"the {self.side} cluster refused the request for {what}"
             return Unreachable(problem, why=why, status=0 if is_outage else status, is_outage=is_outage)
         hint = shell_line([*self.context.kubectl, "version"])
@@ -329,7 +328,11 @@ class Kube(KubeQuestions, ContainerLogs):
         try:
             made = self._write(ref, "POST", kind.path(ref.namespace, api_version=body["apiVersion"]), body, headers)
         except SendRefused as refusal:
-            if ref.kind == "Service" and refusal.status == _INVALID and self.raw(ref.kind, ref.namespace, ref.name) is not None:
+            if (
+                ref.kind == "Service"
+                and refusal.status == HTTPStatus.UNPROCESSABLE_ENTITY
+                and self.raw(ref.kind, ref.namespace, ref.name) is not None
+            ):
                 raise Conflict(f"POST {ref}: it exists already") from None
             raise
         return str(value_at(made.json, "metadata.uid") or "")
@@ -387,7 +390,7 @@ class Kube(KubeQuestions, ContainerLogs):
             reply = self._client.call(method, path, body=body, headers=headers, timeout=WRITE)
         except RequestFailed as error:
             raise NoReply(f"{method} {ref}: {error.why}") from None
-        if reply.is_turned_away and not (ref.kind == "Drain" and reply.status == _TOO_MANY_REQUESTS):
+        if reply.is_turned_away and not (ref.kind == "Drain" and reply.status == HTTPStatus.TOO_MANY_REQUESTS):
             self._clock.sleep(reply.retry_after or _POLL_INTERVAL)
             raise TurnedAway(f"{method} {ref}: {reply.status} {reply.reason}")
         if not reply.ok and reply.unknown_fields:
@@ -484,7 +487,7 @@ def _is_passing_error_of_the_api(reply: ApiReply) -> bool:
 
 def _status_line(reply: ApiReply) -> str:
     """The message of a server error can quote the object, unless it is about a webhook that is down."""
-    is_shown = reply.message and (reply.status < _SERVER_ERROR or "failed calling webhook" in reply.message)
+    is_shown = reply.message and (reply.status < HTTPStatus.INTERNAL_SERVER_ERROR or "failed calling webhook" in reply.message)
     return f"{reply.status} {reply.reason}".strip() + (f": {reply.message}" if is_shown else "")
 
 
@@ -496,11 +499,14 @@ def _headers_of_part(token: str, part: str) -> dict[str, str]:
 
 def _raise_error(method: str, ref: Ref, reply: ApiReply) -> NoReturn:
     # The message about a refused Secret, or about an invalid custom resource, can contain its values.
-    is_hidden = ref.kind == "Secret" or ("." in ref.kind and reply.status in (_BAD_REQUEST, _INVALID))
+    is_hidden = ref.kind == "Secret" or ("." in ref.kind and reply.status in (HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_ENTITY))
     message = reply.causes if is_hidden else reply.message
-    drained = ref.kind == "Drain" and reply.status in (_NOT_FOUND, _TOO_MANY_REQUESTS)  # the Pod is gone, or its budget forbids the eviction now
-    if drained or reply.status == _CONFLICT or (reply.status == _NOT_FOUND and method != "POST"):
+    drained = ref.kind == "Drain" and reply.status in (
+        HTTPStatus.NOT_FOUND,
+        HTTPStatus.TOO_MANY_REQUESTS,
+    )  # the Pod is gone, or its budget forbids the eviction now
+    if drained or reply.status == HTTPStatus.CONFLICT or (reply.status == HTTPStatus.NOT_FOUND and method != "POST"):
         raise Conflict(f"{method} {ref}: {reply.status} {reply.reason}")
-    if reply.status >= _SERVER_ERROR:
+    if reply.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
         raise NoReply(f"{method} {ref}: {_status_line(reply)}")
     raise SendRefused(reply.status, reply.reason, message)

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from copy import copy
 from dataclasses import dataclass
+from http import HTTPStatus
 from http.client import HTTPException
 from typing import Any
 from urllib.parse import quote, unquote, urlencode, urlsplit
@@ -38,7 +39,6 @@ CONNECT = 5.0  # seconds to open a connection
 _UNQUOTED = "/?%:@!$&'()*+,;=~"  # characters that are not quoted; the path of an app can contain a query and quoted characters
 _MERGE_PATCH = "application/merge-patch+json"
 _JSON_PATCH = "application/json-patch+json"
-_UNAUTHORIZED, _TOO_MANY_REQUESTS, _SERVER_ERROR = 401, 429, 500
 _LONGEST_RETRY_AFTER = 10.0  # seconds
 #: An object, or the operations of a JSON patch.
 Body = Mapping[str, Any] | list[dict[str, Any]]
@@ -66,12 +66,12 @@ class ApiReply:
     @property
     def is_turned_away(self) -> bool:
         """Whether the server has not looked at the request."""
-        return self.status in (_UNAUTHORIZED, _TOO_MANY_REQUESTS)
+        return self.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.TOO_MANY_REQUESTS)
 
     @property
     def is_passing_error(self) -> bool:
         """Whether the same request can succeed a moment later."""
-        return self.is_turned_away or self.status >= _SERVER_ERROR
+        return self.is_turned_away or self.status >= HTTPStatus.INTERNAL_SERVER_ERROR
 
     @property
     def json(self) -> Any:
@@ -161,7 +161,7 @@ class HttpClient:
             reply = ApiReply(response.status, response.data, response.headers.get("Date", ""), _retry_after(response.headers))
         except Exception as error:  # noqa: BLE001 (raised again below, as `RequestFailed` if it is an error of the connection)
             raise _converted(error) from None
-        if reply.status == _UNAUTHORIZED:
+        if reply.status == HTTPStatus.UNAUTHORIZED:
             self.access.reject_credentials()
         return reply
 

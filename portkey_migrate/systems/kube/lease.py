@@ -87,7 +87,7 @@ class LeaseApi:
             return reply
         if reply.status == HTTPStatus.CONFLICT:
             raise Conflict("the Lease was changed")
-        if reply.status >= HTTPStatus.INTERNAL_SERVER_ERROR or reply.status in (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.UNAUTHORIZED):
+        if reply.is_passing_error:
             raise NoReply(f"{reply.status} {reply.reason}".strip())
         raise SendRefused(reply.status, reply.reason, reply.message)
 

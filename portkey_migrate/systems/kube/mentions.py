@@ -7,13 +7,12 @@ A mention is a name or an address that another object of the cluster shows anywa
 import base64
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
+from portkey_migrate.core.cluster.managed_fields import Object
 from portkey_migrate.core.cluster.named_addresses import networks_in, services_in
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 
-Manifest = Mapping[str, Any]
 #: The field that a Secret has in place of `data` among all objects of K3s.
 MENTIONS = "mentions"
 
@@ -26,7 +25,7 @@ _KEY_OF_A_NAME = re.compile(r"(host|server|service|addr|address|endpoint|broker|
 class Mentions:
     """What the Secrets of a cluster can mention."""
 
-    def __init__(self, objects: Mapping[str, Sequence[Manifest]]) -> None:
+    def __init__(self, objects: Mapping[str, Sequence[Object]]) -> None:
         """`objects`: of the cluster, by kind."""
         services = objects.get("Service", ())
         self._known = set(map(ObjectKey.of, (*services, *objects.get("Job", ()))))
@@ -38,7 +37,7 @@ class Mentions:
             if kind == "Ingress" or "Route" in kind:
                 self._hosts.update(name for name in _NAME.findall(str([route.get("spec") for route in routes])) if "." in name)
 
-    def of(self, secret: Manifest) -> dict[str, str]:
+    def of(self, secret: Object) -> dict[str, str]:
         """The keys of a Secret that mention something, each with its mentions as one text."""
         found = {}
         for key, stored in (secret.get("data") or {}).items():

@@ -4,15 +4,13 @@ The annotation in which `kubectl apply` keeps its manifest can hold the values o
 """
 
 import json
-from collections.abc import Collection, Mapping
-from typing import Any
+from collections.abc import Collection
 
+from portkey_migrate.core.cluster.managed_fields import Object
 from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.model import Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
 lazy from portkey_migrate.systems.kube.reader import Reader
-
-Object = Mapping[str, Any]
 
 KIND = "Ownership"
 #: The field of an observation that has the fields of the next patch. It is never recorded.

@@ -31,13 +31,9 @@ def masked(key: bytes, thing: Mapping[str, Any]) -> dict[str, Any]:
         meta["annotations"] = {name: value for name, value in meta["annotations"].items() if name != LAST_APPLIED}
     out = {name: value for name, value in thing.items() if name not in ("data", "stringData", "metadata")}
     data = thing.get("data") or {}
-    if "ca.key" in data or ("tls.crt" in data and _is_authority(data["tls.crt"])):
+    if "ca.key" in data or ("tls.crt" in data and certificates.is_authority(_decoded(data["tls.crt"] or ""))):
         out[IS_AUTHORITY] = True
     return {**out, "metadata": meta, "data": {name: _mac(key, value) for name, value in data.items()}}
-
-
-def _is_authority(stored: str | None) -> bool:
-    return certificates.is_authority(_decoded(stored or ""))
 
 
 def is_masked(text: str) -> bool:

@@ -3,12 +3,12 @@
 import base64
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Literal, TypedDict
+from collections.abc import Iterable, Iterator
+from typing import Literal, TypedDict
 
+from portkey_migrate.core.cluster.managed_fields import Object
 from portkey_migrate.core.model import value_at
 
-Manifest = Mapping[str, Any]
 #: The field that a Secret with such a value has among all objects of K3s.
 CREDENTIALS = "credentials"
 ROOT_CA = "kube-root-ca.crt"
@@ -29,14 +29,14 @@ class Credential(TypedDict):
 class StoredCredentials:
     """The credentials that only one cluster accepts."""
 
-    def __init__(self, accounts: Iterable[Manifest], config_maps: Iterable[Manifest]) -> None:
+    def __init__(self, accounts: Iterable[Object], config_maps: Iterable[Object]) -> None:
         # All K3s clusters have the same issuer, so only the UID of its ServiceAccount tells whose token it is.
         self._accounts = {uid for account in accounts if (uid := account["metadata"].get("uid"))}
         bundles = (str(value_at(found, r"data.ca\.crt")) for found in config_maps if found["metadata"]["name"] == ROOT_CA)
         # The rest of a bundle is the owner's own chain, which other programs may trust.
         self._authorities = {authority for bundle in set(bundles) for authority in _certificates_in(bundle)[:1]}
 
-    def in_secret(self, secret: Manifest) -> list[Credential]:
+    def in_secret(self, secret: Object) -> list[Credential]:
         return self.in_texts(_decoded(stored or "") for stored in (secret.get("data") or {}).values())
 
     def in_texts(self, texts: Iterable[str]) -> list[Credential]:

@@ -16,14 +16,13 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.local_images import Replacement, is_local, local_template, own_template
+from portkey_migrate.core.cluster.managed_fields import Object
 from portkey_migrate.core.cluster.workloads import is_owned
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, unflatten, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.systems.kube.ownership import object_of
 lazy from portkey_migrate.systems.kube.reader import Reader
-
-Object = Mapping[str, Any]
 
 KIND = "Template"
 #: The field of the object, and its values.

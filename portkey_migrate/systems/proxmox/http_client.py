@@ -8,6 +8,7 @@ import re
 import threading
 import warnings
 from collections.abc import Mapping
+from http import HTTPStatus
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -29,7 +30,6 @@ with warnings.catch_warnings():  # proxmoxer ignores urllib3's warnings for the 
 TIMEOUT = 60.0  # seconds without data: Proxmox waits 10 s for a lock and 30 s for another node before it replies
 _RETRY_DELAYS = (0.2, 1.0)  # seconds before a read is repeated
 _PORT = 8006
-_SERVER_ERROR = 500
 _TOKEN = re.compile(r"(?P<user>[^\s!@=]+@[^\s!@=]+)!(?P<name>[^\s!=]+)=(?P<secret>\S+)")
 _SHA256 = re.compile(r"[0-9a-f]{64}")
 _DOES_NOT_EXIST = re.compile("does not exist|No such storage")
@@ -81,7 +81,7 @@ class HttpClient:
                 message = _message(error)
                 if _DOES_NOT_EXIST.search(message):
                     raise DoesNotExist(f"Proxmox did not find {what}", why=message) from None
-                if error.status_code < _SERVER_ERROR:
+                if error.status_code < HTTPStatus.INTERNAL_SERVER_ERROR:
                     raise Unreachable(f"Proxmox refused the request for {what}", why=message, status=error.status_code) from None
                 last = message
             except requests.exceptions.SSLError as error:
@@ -182,7 +182,7 @@ def _send_error(method: str, ref: Ref, error: ResourceException) -> Exception:
     message = _message(error)
     if _CONFLICT.search(message):
         return Conflict(f"{method} {ref}: {message}")
-    if error.status_code >= _SERVER_ERROR and error.status_code != 501 and not _NO_EFFECT.search(message):  # noqa: PLR2004 (an unknown method)
+    if error.status_code >= HTTPStatus.INTERNAL_SERVER_ERROR and error.status_code != 501 and not _NO_EFFECT.search(message):  # noqa: PLR2004 (an unknown method)
         return NoReply(f"{method} {ref}: {error.status_code} {message}")
     return SendRefused(error.status_code, "Proxmox", message)
 

@@ -108,11 +108,10 @@ class VmHardware(TypedDict, total=False):
 
 def hardware(raw: Mapping[str, Any]) -> VmHardware:
     config = shown(raw)
-    card = next((config[key] for key in sorted(config) if re.fullmatch(r"net\d+", key)), "")
-    mac, disk = _MAC.search(card), system_disk(config)
+    disk = system_disk(config)
     has_uefi = config.get("bios") == "ovmf"
     return {
-        "mac": mac[1].lower() if mac else "",
+        "mac": next(iter(macs(raw)), ""),
         "disk": disk,
         "volume": config[disk].partition(",")[0] if disk else "",
         "firmware": "uefi" if has_uefi else "bios",

@@ -133,7 +133,7 @@ class Clusters:
     identity: dict[str, tuple[str, str]] = field(default_factory=dict)
     changes: dict[str, Change] = field(default_factory=dict)
     inventory: AppInventory | None = INVENTORY
-    observations: dict[str, Any] = field(default_factory=dict)
+    memory: dict = field(default_factory=dict)
 
     def cluster(self, name: str) -> Cluster:
         return self.source if name == "source" else self.target
@@ -151,7 +151,7 @@ class Clusters:
             "app/speedtest", KEY, self.clock, {"source": self.source, "target": self.target}, self.fetch,
             lambda *_: pytest.fail("no check runs a command"), APP, None, self.inventory, self.changes, identity=self.identity,
             plan=EMPTY_PLAN, migration=NothingBegun(),
-            observations=self.observations, products=platforms.names(self.inventory.platforms if self.inventory is not None else {}),
+            memory=self.memory, products=platforms.names(self.inventory.platforms if self.inventory is not None else {}),
         )  # fmt: skip
         context.migration.planned_calls = lambda: planned_calls
         context.migration.discover = lambda: read_inventory(APP, context, "none")

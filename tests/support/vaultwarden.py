@@ -95,14 +95,14 @@ class Clusters:
     inventory: AppInventory = INVENTORY
     changes: dict[str, Change] = field(default_factory=dict)
     results: dict[str, Any] = field(default_factory=dict)
-    observations: dict[str, Any] = field(default_factory=dict)
+    memory: dict = field(default_factory=dict)
 
     def context(self) -> Context:
         return Context(
             f"app/{NAME}", KEY, self.clock, {"source": self.source, "target": self.target, "ceph": self.ceph}, lambda *_: self.reply,
             lambda *_: pytest.fail("no check runs a command"), self.app, None, self.inventory, self.changes, results=self.results,
             plan=EMPTY_PLAN, migration=NothingBegun(),
-            observations=self.observations, products=platforms.names(self.inventory.platforms),
+            memory=self.memory, products=platforms.names(self.inventory.platforms),
         )  # fmt: skip
 
     def stop_source(self) -> None:

@@ -112,7 +112,7 @@ class Home:
         real = RealTransport()
         transport = SimpleNamespace(try_port=real.try_port, resolve=lambda name: self.dns.get(name, ()))
         ports = SimpleNamespace(transport=transport, tasks=RealTasks(), network=None)
-        values = {"fetcher": self.fetch, "ports": ports, "observations": {}}
+        values = {"fetcher": self.fetch, "ports": ports, "memory": {}}
         context = replace(self.clusters.context(), **{**values, **settings})
         context.migration.passed_entry_check = lambda *_: self.recorded
         if has_begun:

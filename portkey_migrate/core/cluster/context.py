@@ -20,12 +20,10 @@ from portkey_migrate.core.model.relocation import Relocation
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.ports import Clock, CommandResult, HttpReply, PortReply, Ports, System
 
-#: A value of a `not-yet` result: the check is repeated after this many seconds, even if the watched objects do not change.
-RETRY_AFTER = "look-again"
 _THREADS = 32
 
 #: What a context keeps in memory beyond `refresh`, by the type or the function that made it. The journal never gets it.
-type Memory = dict[Any, Any]
+type Memory = dict[tuple[object, object], Any]
 
 
 @dataclass
@@ -46,7 +44,7 @@ class Context:
     identity: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # side → (UID of kube-system, SHA-256 of the CA), as read now
     results: Mapping[str, Any] = field(default_factory=dict)  # check id → its newest result in this move
     rolling_back: bool = False  # part of a rollback
-    observations: Memory = field(default_factory=dict)  # read with `state`, `once` and `seconds_since`
+    memory: Memory = field(default_factory=dict)  # read with `state`, `once` and `seconds_since`
     node: Node | None = None
     machine: NodeInventory | None = None  # of a node, what `inventory` is of an app
     #: side → the names of its products (`platforms.names`)
@@ -72,23 +70,23 @@ class Context:
     def seconds_since(self, event: str) -> float:
         """The time since the first call for this event, for a step or a check that is repeated. The wait for a person does not count."""
         now = (self.clock.monotonic() if self._asked_at is None else self._asked_at) - self.waited_for_a_person
-        return now - float(self.observations.setdefault(event, now))
+        return now - float(self.memory.setdefault((event, ()), now))
 
     def state[State](self, kind: type[State], *key: Hashable) -> State:
         """The object in which steps and checks note what their next run needs. The first call for a type and a key creates it."""
-        found: State = self.observations.setdefault(_slot(kind, key), kind())
+        found: State = self.memory.setdefault((kind, key), kind())
         return found
 
     def once[Result, *Arguments](self, compute: Callable[[Context, *Arguments], Result], *arguments: *Arguments) -> Result:
         """What `compute` has returned at the first call with these arguments. Unlike `remembered`, it outlasts `refresh`."""
-        if _slot(compute, arguments) not in self.observations:
-            self.observations[_slot(compute, arguments)] = compute(self, *arguments)
-        result: Result = self.observations[_slot(compute, arguments)]
+        if (compute, arguments) not in self.memory:
+            self.memory[compute, arguments] = compute(self, *arguments)
+        result: Result = self.memory[compute, arguments]
         return result
 
     def forget(self, what: Callable[..., object] | str, *key: Hashable) -> None:
         """Makes the next call of `state`, `once` or `seconds_since` with these arguments the first one."""
-        self.observations.pop(what if isinstance(what, str) else _slot(what, key), None)
+        self.memory.pop((what, key), None)
 
     @contextmanager
     def waiting_for_a_person(self) -> Iterator[None]:
@@ -259,8 +257,11 @@ class Context:
         return selectors
 
 
-def _slot(maker: Callable[..., object], key: object) -> str:
-    return f"{maker.__qualname__}:{maker.__module__}:{key!r}"
+def keep_only(memory: Memory, kind: type) -> Memory:
+    """Removes everything from a memory but the states of one type."""
+    for key in [key for key in memory if key[0] is not kind]:
+        del memory[key]
+    return memory
 
 
 def context_without_journal(subject: str, ports: Ports, systems: Mapping[str, System], plan: Plan) -> Context:

@@ -21,7 +21,6 @@ from portkey_migrate.systems.kube import kube_of
 
 LEASE_NAMESPACE = "kube-node-lease"
 SILENCE_LIMIT = 20.0  # seconds, twice the interval of both reports: then a silent node is put on the blocklist, if the plan says so
-KEPT_OBSERVATIONS = ("NodesOfApp:",)
 
 
 @dataclass
@@ -123,7 +122,7 @@ def nodes_responded(context: Context, side: str) -> CheckResult:
         responded = ", ".join(node for node in nodes if node not in off)
         parts = [f"{responded} responded after the last Pod ended"] if responded else []
         parts += [f"{', '.join(off)} was switched off when it left K3s"] if off else []
-        return ok("; ".join(parts), details=UsedNodes(nodes), **seen)
+        return ok("; ".join(parts), **seen).having(details=UsedNodes(nodes))
     why = f"{', '.join(silent)} has not responded since the last Pod ended"
     return not_yet(why, watch=Ref(side, "Lease", LEASE_NAMESPACE, ""), waits_for="the node's next Lease", **seen)
 

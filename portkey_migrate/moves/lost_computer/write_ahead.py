@@ -67,7 +67,7 @@ def forecast(subjects: Subjects, subject: Subject, context: Context) -> Forecast
     newest, open_ = journal.transitions(subject.id)[-1], journal.open_transition(subject.id)
     keys = {open_.reaches: open_.key} if open_ is not None else {}
     next_id = journal.next_transition_id() - len(keys)
-    context = replace(context, changes=dict(context.changes), observations={}, rolling_back=False, _lists={}, _remembered={})
+    context = replace(context, changes=dict(context.changes), memory={}, rolling_back=False, _lists={}, _remembered={})
     steps: dict[str, dict[str, Expected]] = {}
     earlier: dict[Ref, list[Change]] = {}
     for ahead in items_ahead(subjects, subject):

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.platform.installation import DOWNLOAD_CHARTS_TASK, charts_of_plan
 from portkey_migrate.core import items
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import Context, Memory, keep_only
 from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import NoMethod, UnknownName, Usage
 from portkey_migrate.core.migration import Ahead, Migration, PlannedCall
@@ -22,7 +22,7 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.syncing import replace_file
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.inspection.assignment.reading import unassigned_objects
-from portkey_migrate.inspection.nodes.node_liveness import KEPT_OBSERVATIONS
+from portkey_migrate.inspection.nodes.node_liveness import NodesOfApp
 from portkey_migrate.inspection.platform.provided import look_ahead
 from portkey_migrate.journal import outages, state_files, waits
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
@@ -56,7 +56,7 @@ class Subjects:
     new_context: Callable[..., Context] = Context  # a command that changes nothing can use `core/cluster/shared_context.py`
     look_ahead: Callable[[Subjects], Ahead] = field(kw_only=True)  # `LookAhead`, which asks this class
     before_change: Callable[[str], None] = lambda _: None  # gets the name of the system; raises `Locked` if the Lease is lost
-    _observations: dict[str, dict[str, Any]] = field(default_factory=dict)  # by subject: what this command has seen of its nodes
+    _memories: dict[str, Memory] = field(default_factory=dict)  # by subject: what this command has seen of its nodes
 
     def __post_init__(self) -> None:
         self.shared_steps = SharedSteps(self.journal, lambda subject: self.full_lifecycle(self.find(subject.id)).states)
@@ -219,7 +219,7 @@ class Subjects:
             subject.id, "", self.ports.clock, systems, self.ports.transport.fetch, self.ports.run,
             entry if isinstance(entry, App) else None, entry if isinstance(entry, Task) else None, identity=identity, plan=self.plan,
             changes={row.name: row.change for _, row in started_rows if row.change is not None},
-            results=self._results(subject, started_rows), observations=self._node_observations(subject),
+            results=self._results(subject, started_rows), memory=keep_only(self._memories.setdefault(subject.id, {}), NodesOfApp),
             node=entry if isinstance(entry, Node) else None,
             ports=self.ports, migration=_RecordedMigration(self),
         )  # fmt: skip
@@ -294,13 +294,6 @@ class Subjects:
                         item = stored_items.from_data(row.item)
                         out[item.check if isinstance(item, items.Check) else row.name] = row.result
         return out
-
-    def _node_observations(self, subject: Subject) -> dict[str, Any]:
-        """Keeps the nodes and their Leases for the next transition of the same command, and drops all other observations."""
-        kept = self._observations.setdefault(subject.id, {})
-        for key in [key for key in kept if not key.startswith(KEPT_OBSERVATIONS)]:
-            del kept[key]
-        return kept
 
 
 class _RecordedMigration(Migration):

@@ -38,7 +38,7 @@ class Home:
     clusters: dict[str, Cluster] = field(default_factory=dict)
     changes: dict[str, Change] = field(default_factory=dict)
     app: App = field(default_factory=lambda: App(APP, "copy", (), 300.0, 0.0))
-    observations: dict[str, Any] = field(default_factory=dict)
+    memory: dict = field(default_factory=dict)
     attempts: int = 0
     plan: Plan = EMPTY_PLAN
     migration: NothingBegun = field(default_factory=NothingBegun)
@@ -75,7 +75,7 @@ class Home:
             results=self.results,
             plan=self.plan,
             migration=self.migration,
-            observations=self.observations,
+            memory=self.memory,
         )
 
     def start(self, step: CopyVolume, key: str = KEY) -> Change:

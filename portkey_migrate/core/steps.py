@@ -250,6 +250,19 @@ def inventory_of(context: Context) -> AppInventory:
     return context.inventory
 
 
+class WithoutChange(Step):
+    """A step that sends nothing. Its `verify` waits for an object, or records it."""
+
+    verbs: ClassVar[tuple[str, ...]] = ("get",)
+    on_rollback = OnRollback.NOTHING
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        return Observation({})
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {}
+
+
 def decode_step(data: Mapping[str, Any], known: Mapping[str, type[Step]]) -> Step:
     """Creates the step of a stored row. Raises `UnknownName` (exit 8) for a kind that is not `known`."""
     kind = known.get(data["kind"])

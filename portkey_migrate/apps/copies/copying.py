@@ -37,14 +37,14 @@ from portkey_migrate.inspection.nodes.machine_data import folders_left_behind
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
 from portkey_migrate.inspection.objects.metadata import without_settings_of_engines
 from portkey_migrate.inspection.objects.object_rules import cleaned, rule_of
+from portkey_migrate.inspection.platform.fates import DEFINITION
 from portkey_migrate.inspection.platform.provided import pending, task_for_kind, tasks_before
 from portkey_migrate.inspection.platform.shared_deployers import resource_name
 from portkey_migrate.inspection.workloads.images import changed_images, has_data, running_digests
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 
-DEFINITION = "CustomResourceDefinition"
-_ANNOTATIONS = "metadata.annotations."
+ANNOTATIONS = "metadata.annotations."
 
 
 class StepOnTalos(Step):
@@ -55,12 +55,16 @@ class StepOnTalos(Step):
     namespace: str
     object: str
 
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey(self.object_kind, self.namespace, self.object)
+
     def ref(self, context: Context) -> Ref:
-        return Ref("target", self.object_kind, self.namespace, self.object)
+        return self.key.ref("target")
 
     @property
     def _original(self) -> Ref:
-        return Ref("source", self.object_kind, self.namespace, self.object)
+        return self.key.ref("source")
 
 
 class CopyObject(StepOnTalos):
@@ -106,7 +110,7 @@ class CopyObject(StepOnTalos):
             return with_cluster_ip(self.ref(context), with_node_ports(self.ref(context), content, context), context)
         if "." not in self.object_kind and self.object_kind != DEFINITION:  # a definition is too large for the journal
             return content
-        annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
+        annotations = [split_path(path)[-1] for path in content if path.startswith(ANNOTATIONS)]
         return {
             "apiVersion": kube_of(context, "source").api_versions(self.object_kind)[0],
             **{path: value for path, value in content.items() if path.startswith("metadata.labels.")},
@@ -134,8 +138,7 @@ class CopyObject(StepOnTalos):
         if original is None:
             raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} no longer exists on K3s")
         if self.object_kind in WORKLOADS:
-            key = ObjectKey(self.object_kind, self.namespace, self.object)
-            original = in_local_time(key, with_node_names(context, self.object_kind, original), context.inventory)
+            original = in_local_time(self.key, with_node_names(context, self.object_kind, original), context.inventory)
         out = cleaned(self.object_kind, original)
         if self.ingress_class:
             out["spec.ingressClassName"] = self.ingress_class

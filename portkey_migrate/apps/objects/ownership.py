@@ -14,7 +14,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, split_path, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, Details, ok, warn
-from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, WithoutChange, inventory_of
 from portkey_migrate.inspection.assignment.deployers import deployer_of
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.objects.metadata import Until, carried_metadata, late_metadata
@@ -69,17 +69,10 @@ class _Managers(Details):
     managers: Sequence[Entry]
 
 
-class RecordManagers(_OfOwnership):
+class RecordManagers(_OfOwnership, WithoutChange):
     """Records the field managers of an object. Each change by `migrate` takes a field from them."""
 
     kind = "record-managers"
-    verbs = ("get",)
-
-    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        return Observation({})
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        return {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A repeated transition keeps the first record."""

@@ -12,13 +12,14 @@ from typing import ClassVar
 from portkey_migrate.apps.copies.copying import CopyObject, StepOnTalos, replacing
 from portkey_migrate.apps.operators.discovery import is_named_by
 from portkey_migrate.apps.operators.status import carried_status
+from portkey_migrate.apps.pods.helper_pods import OWNERS
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
-from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.steps import OnRollback, Step, WithoutChange
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import object_if_served
 from portkey_migrate.inspection.objects import writers
@@ -26,7 +27,6 @@ from portkey_migrate.systems.kube import kube_of, ownership
 
 FIRST = "first"
 _AGAIN = "again"
-_OWNERS = "metadata.ownerReferences"
 #: Seconds that an operator gets to react to a change.
 _REACTION = 5.0
 
@@ -82,11 +82,11 @@ class GiveToOwner(_Patch):
         if original is None or owner is None:
             return {}
         uid = owner["metadata"]["uid"]
-        present = value_at(copy, _OWNERS) or []
-        wanted = [{**reference, "uid": uid} for reference in value_at(original, _OWNERS) or () if is_named_by(reference, key)]
+        present = value_at(copy, OWNERS) or []
+        wanted = [{**reference, "uid": uid} for reference in value_at(original, OWNERS) or () if is_named_by(reference, key)]
         patch = {}
         if wanted and all(reference["uid"] != uid for reference in present):
-            patch[_OWNERS] = [*(reference for reference in present if not is_named_by(reference, key)), *wanted]
+            patch[OWNERS] = [*(reference for reference in present if not is_named_by(reference, key)), *wanted]
         can_change = not copy.get("immutable") and copy.get("type") == original.get("type")
         if can_change and has_other_values(original, copy, context) and _is_new(key, context):
             return {**replacing(self.key, "source", context), **patch}
@@ -129,23 +129,16 @@ class ClearStatus(_OfStatus):
         return None if self.is_shared else Change(self.key.ref("target"), {}, {"status": None})
 
 
-class AwaitOperators(Step):
+class AwaitOperators(WithoutChange):
     """Gives the operators on Talos time to react. It changes nothing."""
 
     kind = "await-operators"
     name_format = "{kind}:target@{turn}"
-    on_rollback = OnRollback.NOTHING
     verbs = ()
     turn: str
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Namespace", "", "kube-system")
-
-    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        return Observation({})
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        return {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         has_news = self.turn == FIRST or any(name.endswith(f"@{self.turn}") and not sent.is_noop for name, sent in context.changes.items())
@@ -193,7 +186,7 @@ def steps_of(state: OperatorState, turn: str) -> list[tuple[set[ObjectKey], Step
 def with_state(items: Sequence[Item], state: OperatorState) -> list[Item]:
     """These items, with each step directly after the last copy that it needs. GitOps creates what no item copies, so that step comes last."""
     creating = ((n, item) for n, item in enumerate(items) if isinstance(item, StepOnTalos) and "create" in item.verbs)
-    copies = {ObjectKey(item.object_kind, item.namespace, item.object): n for n, item in creating}
+    copies = {item.key: n for n, item in creating}
     places = [(max((copies[key] for key in needs if key in copies), default=len(items)), step) for needs, step in steps_of(state, FIRST)]
     return [item for _, item in sorted([*enumerate(items), *places], key=lambda place: place[0])]
 

@@ -147,7 +147,7 @@ def _settings(context: Context) -> CheckResult:
         if (task := task_for_method([*context.plan.tasks.values()], GITOPS_KEYS)) and all(name.startswith("Secret/") for name in missing):
             fix = Fix("copy the Sealed Secrets keys", f"migrate advance {arguments(f'task/{task}')}")
         return block(f"Talos lacks {listed(missing)}, which the app needs", fix, value=len(missing), threshold=0, cluster="target").until("time")
-    if unread := sorted(kind for kind, manifests in lists.items() if manifests is None):  # the role of an earlier release
+    if unread := sorted(kind for kind, manifests in lists.items() if manifests is None):
         return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
     return ok("Talos has the settings that the app names", value=0, threshold=0, cluster="target")
 

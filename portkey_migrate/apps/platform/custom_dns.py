@@ -112,10 +112,7 @@ class RestartCoreDns(Restart):
     """Replaces the Pods of CoreDNS, so that the next app finds the new Corefile in effect (facts/kubernetes#a-changed-corefile)."""
 
     kind = "restart-coredns"
-
-    @property
-    def awaited(self) -> str:
-        return "CoreDNS to restart"
+    awaited = "CoreDNS to restart"
 
     def ref(self, context: Context) -> Ref:
         return _COREDNS

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.copies.platform_records import read_records
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.operator_state import compare_state
@@ -30,7 +29,7 @@ from portkey_migrate.inspection.assignment.field_managers import managers_of
 from portkey_migrate.inspection.assignment.objects import Object, ObjectIndex, ObjectMeta
 from portkey_migrate.inspection.objects.object_rules import rule_of
 from portkey_migrate.inspection.objects.writers import EXTERNAL_SECRET, SEALING_KEY
-from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
+from portkey_migrate.inspection.platform.fates import CUSTOM_DNS, DEFINITION
 from portkey_migrate.inspection.platform.planned_copy import read_fates
 
 #: Secrets that belong to one cluster.

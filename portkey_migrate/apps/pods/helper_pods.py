@@ -1,6 +1,7 @@
 """Pods that `migrate` runs for a short time in the namespace of an app, for example to copy a volume. They pass its fence."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import count
 from typing import Any, Literal, NamedTuple, cast
 
@@ -112,10 +113,8 @@ class HelperPods:
     def delete(self, ref: Ref, token: str) -> None:
         seen = self.systems[ref.system].read(ref)
         if seen.object is not None and not seen.deleting:
-            try:
+            with suppress(Conflict):  # it has ended by itself
                 self.systems[ref.system].send(Change(ref, {}, None), seen, token)
-            except Conflict:
-                return  # it has ended by itself
 
 
 def is_for_one_pod(claim: Mapping[str, Any] | None) -> bool:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from portkey_migrate.apps.secrets.remedies import differing_keys
 from portkey_migrate.apps.secrets.steps import is_replaced
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.results import CheckResult, block, warn
@@ -47,10 +48,8 @@ def other_revisions_on_talos(context: Context) -> Iterator[CheckResult]:
 def _releases(context: Context) -> list[list[_Revision]]:
     """The revisions of each release on K3s, oldest first."""
     matches = filter(None, map(_REVISION.fullmatch, inventory_of(context).objects))
-    releases: dict[tuple[str, str], list[_Revision]] = {}
-    for revision in sorted(_Revision(match["namespace"], match["release"], int(match["number"])) for match in matches):
-        releases.setdefault((revision.namespace, revision.release), []).append(revision)
-    return list(releases.values())
+    revisions = sorted(_Revision(match["namespace"], match["release"], int(match["number"])) for match in matches)
+    return [*grouped(((revision.namespace, revision.release), revision) for revision in revisions).values()]
 
 
 def _differs(revision: _Revision, context: Context) -> bool:

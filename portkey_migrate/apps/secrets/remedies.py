@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.copies.platform_records import COPY_STEP, Drift, drift_of_copy, read_records
+from portkey_migrate.apps.copies.copy_record import COPY_STEP
+from portkey_migrate.apps.copies.platform_records import Drift, drift_of_copy, read_records
 from portkey_migrate.apps.copies.platform_repetition import how_to_repeat, repetition_of
 from portkey_migrate.apps.patch_commands import kubectl_lines, patch_command
 from portkey_migrate.core.cluster.context import Context

@@ -93,10 +93,7 @@ class KeepValues(StepOnSecret):
     on_rollback = OnRollback.NOTHING  # the undo of the copy deletes it
     sharing = Sharing.WITH_CONTROLLERS
     retry = Retry.RENEWED
-
-    @property
-    def required_checks(self) -> tuple[str, ...]:
-        return ("secret-has-its-controller",)
+    required_checks = ("secret-has-its-controller",)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), ("list", Ref("target", writers.EXTERNAL_SECRET, self.namespace, ""))]

@@ -52,7 +52,7 @@ def _lack_of_a_node(context: Context, member: Member) -> CheckResult | None:
     verb = "matches" if context.can_ask_talos else "will match"
     what = f"no Talos node {verb} {member.kind} {member.name} ({', '.join(map(str, shortfall.unmet))})"
     fix = [*meet_demands(context, member, shortfall)]
-    # A device that is connected during the move can bring its label with it. Older plans have `while-stopped` for any node selector.
+    # A device that is connected during the move can bring its label with it. `while-stopped` can be about anything else.
     if context.app is not None and (context.app.usb or (context.app.while_stopped and any(demand.is_detected for demand in shortfall.unmet))):
         return warn(what, fix)
     if context.plan.moves_at_once:  # a task of the owner can still set a label
@@ -89,7 +89,7 @@ def helper_pods_fit(context: Context) -> CheckResult:
 
 
 def waits_for_device(context: Context, spec: Spec) -> bool:
-    """Whether the plan has a device of these Pods carried to Talos in the downtime. Older plans have `while-stopped` for any node selector."""
+    """Whether the plan has a device of these Pods carried to Talos in the downtime. `while-stopped` can be about anything else."""
     resources = [name for container in containers_of(spec) for name in value_at(container, "resources.limits") or () if "/" in name]
     has_device = bool(resources) or has_portable_device(spec) or any(demand.is_detected for demand in demands_of(spec))
     if context.app is None:

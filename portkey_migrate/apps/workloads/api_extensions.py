@@ -14,9 +14,9 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.api_calls import CONVERTER, MUTATING, WEBHOOK_CONFIGURATIONS, is_for_new_pods
 from portkey_migrate.inspection.assignment.objects import Object, read_cluster
+from portkey_migrate.inspection.platform.fates import DEFINITION
 
 _LOSS = "api-extensions"
-_DEFINITION = "CustomResourceDefinition"
 _IGNORE = "until the app has moved, set the webhook's `failurePolicy` to Ignore, also in Git or the values of its chart"
 #: With `failurePolicy: Ignore`, Pods would start without what the webhook adds, such as a VPN.
 _AS_COMPONENT = (
@@ -78,9 +78,9 @@ def _gets_requests(context: Context, webhook: Object) -> bool:
 
 def _unconverted_kinds(context: Context) -> Iterator[CheckResult]:
     """The CRDs of a cluster have megabytes, so they are read whole only for an app that converts one."""
-    reduced = read_cluster(context, "source").list(_DEFINITION)
+    reduced = read_cluster(context, "source").list(DEFINITION)
     converted = {definition["metadata"]["name"] for definition in reduced if _is_served_by_the_app(context, value_at(definition, CONVERTER))}
-    for definition in _list(context, _DEFINITION) if converted else ():
+    for definition in _list(context, DEFINITION) if converted else ():
         if definition["metadata"]["name"] in converted and len(value_at(definition, "spec.versions") or ()) > 1:
             name = definition["metadata"]["name"]
             yield report(context, _LOSS, [name], f"without the app, K3s cannot convert the objects of CRD {name} to other versions", _AS_COMPONENT)

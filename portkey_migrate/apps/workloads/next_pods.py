@@ -1,6 +1,6 @@
 """Finds running Pods that their cluster could not create again. Once stopped, such an app would stay down on both clusters."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from portkey_migrate.apps.patch_commands import kubectl_lines
@@ -17,11 +17,10 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip, wor
 from portkey_migrate.core.model.trials import SKIP
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.references import settings_of
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.nodes.placement import Place
-
-Object = Mapping[str, Any]
 
 #: The fields of a status that count all Pods, and those of the current template.
 _COUNTS = {

@@ -151,10 +151,7 @@ class PullImages(MakePlaceholder):
     kind = "pull-images"
     timeout = 2 * LONGEST_PULL
     on_rollback = OnRollback.NOTHING
-
-    @property
-    def batch(self) -> str:
-        return self.kind
+    batch = kind
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         pod = next((pod for pod in context.list(self.side, "Pod", self.namespace) if pod["metadata"]["name"] == change.ref.name), None)

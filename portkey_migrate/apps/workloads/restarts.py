@@ -1,7 +1,7 @@
 """The restart of a component on Talos that reads something only when it starts."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, ClassVar
 
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import REPLICAS
@@ -22,6 +22,7 @@ class Restart(Step):
 
     name_format = "{kind}:target"
     timeout = 300.0
+    awaited: ClassVar[str] = "the controller to restart"
     on_rollback = OnRollback.NOTHING
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -39,10 +40,6 @@ class Restart(Step):
         if cannot_start(new_pods):
             return self.failure(why, looks, context)
         return not_yet(f"{progress}: {why}" if why else progress, Ref("target", "Pod", ref.namespace, ""), self.awaited).changed(fix=looks)
-
-    @property
-    def awaited(self) -> str:
-        return "the controller to restart"
 
     def failure(self, why: str, looks: Sequence[Fix], context: Context) -> CheckResult:
         return block(f"its new Pods do not start: {why}", looks)

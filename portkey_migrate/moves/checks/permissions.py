@@ -96,7 +96,6 @@ def _around_a_move(inventory: AppInventory) -> Iterator[Permission]:
         yield Permission("list", side, "Event", namespace)
         yield Permission("get", side, "Pod", namespace, "log")
     yield from (Permission("list", "source", kind) for kind in OPERATED)
-    yield from (Permission("get", side, "CSIDriver") for side in SIDES)
     yield from (Permission("list", "target", ObjectKey.parse(name).kind) for name, _ in inventory.healthy)
     if any("RoleBinding/" in name for name in (*inventory.objects, *inventory.gitops_needs)):
         # Otherwise Talos refuses the copy of a role or a binding that grants more than our role has.
@@ -187,7 +186,7 @@ def for_both_ways(context: Context) -> Iterator[Permission]:
     """What the move of an app and its rollback need besides the calls that their steps declare."""
     inventory = inventory_of(context)
     for side in SIDES:
-        yield Permission("get", side, "Namespace")
+        yield from (Permission("get", side, kind) for kind in ("Namespace", "CSIDriver"))
         yield Permission("get", side, "CustomResourceDefinition")  # only this tells a cluster without VolSync from one that is starting
         yield from (Permission("list", side, kind) for kind in _OF_THE_CLUSTER)
         if any(host.kind in GATEWAY_ROUTES for host in inventory.hosts):

@@ -3,7 +3,6 @@
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
-from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.gitops.engine import GitOps
 from portkey_migrate.apps.gitops.folder import ROOT
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, MADE_BY, STAND_IN_FIELD
@@ -15,6 +14,7 @@ from portkey_migrate.inspection.network.route_addresses import published_address
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects.object_rules import rule_of
 from portkey_migrate.inspection.objects.writers import Values, values_of
+from portkey_migrate.inspection.platform.fates import DEFINITION
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.traffic.addresses.ingress_services import SECOND_SERVICE
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS

@@ -4,7 +4,6 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import numbers
@@ -14,6 +13,7 @@ from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.encryption import encryption_of, value_that_encrypts
 from portkey_migrate.inspection.network.route_addresses import GATEWAY, is_served_by_cilium
 from portkey_migrate.inspection.network.routes import GATEWAY_API
+from portkey_migrate.inspection.platform.fates import DEFINITION
 from portkey_migrate.inspection.workloads.known_programs import VPN
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.networks import cilium_settings

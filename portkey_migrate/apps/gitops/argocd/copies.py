@@ -84,14 +84,13 @@ class TakeOverRelease(CopyToArgoCd):
         return {} if names_a_cluster(observed.object) else {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        key = ObjectKey(self.object_kind, self.namespace, self.object)
         original = context.get(self._original).object or {}
         tasks = tasks_for_git(context.plan.tasks.values(), context)
-        installation = installation_of(key, tasks)
-        stubs = _source_with_stubs(key, context) if installation is None or has_copy_task(tasks) else {}
+        installation = installation_of(self.key, tasks)
+        stubs = _source_with_stubs(self.key, context) if installation is None or has_copy_task(tasks) else {}
         changes = {"overrides": installation.overrides if installation else {}, **stubs}
         fields = dict(super().sent_only(context))
-        resumed = with_policy(original, recorded_policies(context).get(str(key)))  # the move of the monitoring can have paused it
+        resumed = with_policy(original, recorded_policies(context).get(str(self.key)))  # the move of the monitoring can have paused it
         if (automated := value_at(resumed, AUTOMATED)) is not None:
             fields["spec.syncPolicy"] = {**fields["spec.syncPolicy"], "automated": automated}
         elif not fields["spec.syncPolicy"]:

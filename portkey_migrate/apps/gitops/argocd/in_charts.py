@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
+from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTOMATED
 from portkey_migrate.core.hints import FileEdit
@@ -21,8 +22,7 @@ _ORIGIN = ("spec.source.repoURL", "spec.source.path", "spec.source.targetRevisio
 def roots_in_chart(task: str, rendered: Mapping[ObjectKey, Object], context: Context) -> Iterator[CheckResult]:
     """One that follows another revision or directory than on K3s was written for Talos."""
     assignment = read_assignment(context)
-    installed = [name for name, app in context.plan.apps.items() if app.installed]
-    applications = applications_of_apps(assignment, installed)
+    applications = applications_of_apps(assignment, installed_apps(context))
     for key in sorted(key for key in rendered if key in assignment.objects and _syncs_like(rendered[key], assignment.objects[key])):
         apps = {app for application, names in applications.items() if key in _with_parents(application, assignment) for app in names}
         if apps:

@@ -4,9 +4,9 @@ A failure of the restart is recorded as a warning, so that the recipe goes on to
 """
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from portkey_migrate.apps.gitops.pins.in_git import differs_from_git, member_at, pins_to_remove
 from portkey_migrate.apps.workloads.images import PinImages
@@ -16,10 +16,9 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatt
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, Details, Marks, block, not_yet, ok, warn
 from portkey_migrate.core.text import count
+from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.images import changed_images, digest, digests_of, images_of, tag_of
 from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain
-
-Object = Mapping[str, Any]
 
 _STRATEGY = ("spec.strategy.type", "spec.strategy.rollingUpdate")
 _WITHOUT_DOWNTIME = ("RollingUpdate", {"maxSurge": 1, "maxUnavailable": 0})

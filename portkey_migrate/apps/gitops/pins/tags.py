@@ -30,10 +30,7 @@ class ResolveTags(MakePlaceholder):
 
     kind = "resolve-tags"
     timeout = 2 * LONGEST_PULL
-
-    @property
-    def batch(self) -> str:
-        return self.kind
+    batch = kind
 
     def _member(self, context: Context) -> Member:
         return member_at(context, Ref(self.side, self.workload, self.namespace, self.member))

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping
 
-from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.charts.fields import Path, name_of
 from portkey_migrate.apps.platform.charts.renderings import WHOLE, Difference, Rendering, differences
@@ -16,12 +15,13 @@ from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta, pod_template, short_kind
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.objects.writers import BY_HAND, writer_of
+from portkey_migrate.inspection.platform.fates import DEFINITION
 from portkey_migrate.inspection.platform.origins import Origins
+from portkey_migrate.inspection.workloads.jobs import is_hook
 from portkey_migrate.systems import helm
 
 #: They end by themselves, or they come from elsewhere than the release.
 _NOT_COMPARED = ("Job", "Pod", "Endpoints", "EndpointSlice", "Namespace", DEFINITION)
-_HOOKS = ("helm.sh/hook", "argocd.argoproj.io/hook")
 _CHART = "helm.sh/chart"
 _SHOWN = 6
 
@@ -47,8 +47,7 @@ def _is_compared(key: ObjectKey, manifest: Object, assignment: Assignment, conte
     """A move changes the objects of its app on K3s."""
     apps = assignment.places[key].apps if key in assignment.places and not context.plan.moves_at_once else ()
     is_moving = any(context.migration.reached(f"app/{app}", "prepared") for app in apps)
-    is_hook = any(name in ObjectMeta(manifest).annotations for name in _HOOKS)
-    return not (is_moving or is_hook or key.kind in _NOT_COMPARED or key.kind in assignment.unread)
+    return not (is_moving or is_hook(manifest) or key.kind in _NOT_COMPARED or key.kind in assignment.unread)
 
 
 def _has_same_chart(ours: Mapping[ObjectKey, Object], assignment: Assignment) -> bool:

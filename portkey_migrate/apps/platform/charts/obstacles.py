@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.copies.copying import DEFINITION
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.charts.renderings import Rendering
 from portkey_migrate.apps.platform.copy.checks import how_to_open_gate, is_behind_a_gate, why_not_served
@@ -16,6 +15,7 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta, read_cluster
+from portkey_migrate.inspection.platform.fates import DEFINITION
 from portkey_migrate.inspection.platform.provided import task_for_kind
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of

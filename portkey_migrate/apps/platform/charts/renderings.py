@@ -1,6 +1,7 @@
 """The objects that one command of the plan would install, and which of their fields the chart generates or the plan overrides."""
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -53,10 +54,8 @@ class Rendering:
         except SendRefused:
             found: set[Difference] = set()
         for setting in settings:
-            try:
+            with suppress(SendRefused):
                 found |= self._without(setting)
-            except SendRefused:
-                continue
         return found
 
     def _without(self, *settings: Words) -> set[Difference]:

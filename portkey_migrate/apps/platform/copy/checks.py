@@ -4,7 +4,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from posixpath import normpath
 
-from portkey_migrate.apps.copies.platform_records import COPY_STEP, Drift, Records, differing_fields, drift_of_copy, lacking_fields, read_records
+from portkey_migrate.apps.copies.copy_record import COPY_STEP
+from portkey_migrate.apps.copies.platform_records import Drift, Records, differing_fields, drift_of_copy, lacking_fields, read_records
 from portkey_migrate.apps.copies.platform_repetition import REPEAT, how_to_repeat, may_repeat, repetition_of
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.platform.copy.task import drifts_of, pending_objects, unfinished_copies

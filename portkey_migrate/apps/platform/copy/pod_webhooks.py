@@ -5,16 +5,16 @@ from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model import Change, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
-from portkey_migrate.core.steps import OnRollback
+from portkey_migrate.core.steps import WithoutChange
 from portkey_migrate.inspection.assignment.api_calls import is_for_new_pods
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 
-class AwaitPodWebhooks(StepOnTalos):
+class AwaitPodWebhooks(StepOnTalos, WithoutChange):
     """Waits until the API server of Talos reaches each webhook for Pods of a configuration, and has a CA for it.
 
     The dry run of a Pod cannot show that, because the namespaces that a webhook selects come only with their apps.
@@ -22,15 +22,7 @@ class AwaitPodWebhooks(StepOnTalos):
 
     kind = "platform-pod-webhooks"
     name_format = "{kind}:target/{object_kind}/{object}"
-    on_rollback = OnRollback.NOTHING
-    verbs = ("get",)
     timeout = 180.0
-
-    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        return Observation({})
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        return {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         originals = {webhook["name"]: webhook for webhook in value_at(context.get(self._original).object, "webhooks") or ()}

@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.copies.cluster_ips import fix_for_cluster_ip, with_cluster_ip
-from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of, removed_fields
+from portkey_migrate.apps.copies.copy_record import COPY_STEP
+from portkey_migrate.apps.copies.copying import ANNOTATIONS, StepOnTalos, copy_of, removed_fields
 from portkey_migrate.apps.copies.node_ports import fix_for_node_port, require_free_node_ports, with_node_ports
-from portkey_migrate.apps.copies.platform_records import COPY_STEP, Drift, drift_of_copy, is_fixed, read_records, with_record
+from portkey_migrate.apps.copies.platform_records import Drift, drift_of_copy, is_fixed, read_records, with_record
 from portkey_migrate.apps.local_time.copies import zone_of_schedule
 from portkey_migrate.apps.objects.health import subject_of_the_platform
 from portkey_migrate.apps.objects.namespace import MakeNamespace
@@ -23,7 +24,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, split_p
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import OnRollback, Retry, Step
+from portkey_migrate.core.steps import OnRollback, Retry, Step, WithoutChange
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, short_kind
 from portkey_migrate.inspection.nodes.placement import is_selected
 from portkey_migrate.inspection.objects import writers
@@ -35,7 +36,6 @@ from portkey_migrate.inspection.workloads.pod_security import needs_privileged
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 
-_ANNOTATIONS = "metadata.annotations."
 _AUTHORITIES = ("spec.conversion.webhook.clientConfig.caBundle", "spec.caBundle")
 #: What binds a PVC or a PV to the other one on K3s.
 _BINDING = ("spec.volumeName", "spec.selector", "spec.dataSource", "spec.claimRef")
@@ -48,10 +48,6 @@ class _ObjectsOfStep(dict[Ref, Object | None]):
 class OfPlatform(StepOnTalos):
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
     on_rollback = OnRollback.NOTHING
-
-    @property
-    def key(self) -> ObjectKey:
-        return ObjectKey(self.object_kind, self.namespace, self.object)
 
 
 class MakeNamespaceOfComponents(MakeNamespace):
@@ -140,20 +136,21 @@ class CopyOfTask(Step):
             has_original = mirrored is None or context.exists(mirrored.ref("target"))
             return {COPY_ANNOTATIONS: [], **writers.metadata_of_a_copy(original, has_original=has_original)}
         carried = carried_metadata(original)
-        annotations = [split_path(path)[-1] for path in carried if path.startswith(_ANNOTATIONS)]
-        return {path: value for path, value in carried.items() if not path.startswith(_ANNOTATIONS)} | {COPY_ANNOTATIONS: annotations}
+        annotations = [split_path(path)[-1] for path in carried if path.startswith(ANNOTATIONS)]
+        return {path: value for path, value in carried.items() if not path.startswith(ANNOTATIONS)} | {COPY_ANNOTATIONS: annotations}
 
     def _cleaned(self, original: Object, copy: Object | None, context: Context) -> Fields:
         """The content of a kind that holds no secret, and to which its cluster adds fields."""
         content = cleaned(self.key.kind, original)
+        volume = value_at(original, "spec.volumeName")
         dropped = dict.fromkeys(path for path in cleaned(self.key.kind, copy) if not path.startswith("metadata.")) if copy is not None else {}
         if self.key.kind == "Service":
             if context.plan.moves_at_once and (addresses := value_at(original, "spec.externalIPs")):
                 content["spec.externalIPs"] = addresses
             content = dict(with_cluster_ip(self.ref(context), with_node_ports(self.ref(context), content, context), context))
-        elif self.key.kind == "PersistentVolume" or (self.key.kind == CLAIM and not _has_its_volume(original, context)):
+        elif self.key.kind == "PersistentVolume" or (self.key.kind == CLAIM and not _is_on_talos("PersistentVolume", volume, context)):
             content = {path: value for path, value in content.items() if not path.startswith(_BINDING)}
-            if self.key.kind == CLAIM and not _has_its_class(original, context):
+            if self.key.kind == CLAIM and not _is_on_talos("StorageClass", value_at(original, "spec.storageClassName"), context):
                 content.pop("spec.storageClassName", None)
         return {path: None for path in dropped if path not in content and not any(other.startswith(path) for other in content)} | content
 
@@ -190,14 +187,9 @@ class ReturnFieldsOfDefinition(ReturnFields):
         return ""
 
 
-def _has_its_volume(claim: Object, context: Context) -> bool:
-    name = value_at(claim, "spec.volumeName")
-    return bool(name) and context.exists(Ref("target", "PersistentVolume", "", name))
-
-
-def _has_its_class(claim: Object, context: Context) -> bool:
-    name = value_at(claim, "spec.storageClassName")
-    return bool(name) and context.exists(Ref("target", "StorageClass", "", name))
+def _is_on_talos(kind: str, name: str | None, context: Context) -> bool:
+    """Whether Talos has the PV or the StorageClass that a PVC names."""
+    return bool(name and context.exists(Ref("target", kind, "", name)))
 
 
 def _has_a_controller(original: Object) -> bool:
@@ -222,19 +214,7 @@ def _with_own_authorities(original: Object, copy: Object) -> Fields:
 # ---- waiting ----
 
 
-class _Await(OfPlatform):
-    """Changes nothing."""
-
-    verbs = ("get",)
-
-    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        return Observation({})
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        return {}
-
-
-class AwaitPods(_Await):
+class AwaitPods(OfPlatform, WithoutChange):
     """Waits until a copied workload has a ready Pod of its newest revision. Talos can have fewer nodes than its replicas need."""
 
     kind = "platform-pods"
@@ -279,7 +259,7 @@ def _runs(workload: Object) -> bool:
     return bool(is_observed and ready > (0 if is_on_demand else total - updated))
 
 
-class AwaitWebhooks(_Await):
+class AwaitWebhooks(OfPlatform, WithoutChange):
     """Waits until the webhooks for a copied object answer. Their Pods are ready a moment before their certificates are trusted."""
 
     kind = "platform-webhooks"

@@ -24,11 +24,11 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.items import Check, Item, Recipe
 from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.core.model.tasks import COPY_HELM_RELEASES, COPY_PLATFORM, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.inspection.assignment.api_calls import WEBHOOK_CONFIGURATIONS
-from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, read_cluster
+from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, is_custom, read_cluster
 from portkey_migrate.inspection.assignment.reading import require_all_kinds
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
 from portkey_migrate.inspection.objects import writers
@@ -120,7 +120,7 @@ def _with_generated_values(keys: Collection[ObjectKey], fates: Fates) -> Iterato
 def _converted_by_webhooks(keys: Collection[ObjectKey], context: Context) -> Iterator[ObjectKey]:
     """The custom resources that Talos can store only when the webhook of their CRD runs."""
     catalog = kube_of(context, "source").catalog
-    for kind, of_kind in grouped((key.kind, key) for key in keys if _is_custom(key)).items():
+    for kind, of_kind in grouped((key.kind, key) for key in keys if is_custom(key)).items():
         served = catalog.described(kind)
         spec = value_at(context.get(ObjectKey(DEFINITION, "", f"{served.resource}.{served.group}").ref("source")).object, "spec") or {}
         stored = [version["name"] for version in spec.get("versions") or () if version.get("storage")]
@@ -128,13 +128,9 @@ def _converted_by_webhooks(keys: Collection[ObjectKey], context: Context) -> Ite
             yield from of_kind
 
 
-def _is_custom(key: ObjectKey) -> bool:
-    return not is_kubernetes_group(group_and_kind(key.kind)[0])
-
-
 def _in_order(keys: Iterable[ObjectKey]) -> tuple[str, ...]:
     def place(key: ObjectKey) -> int:
-        return _ORDER.index(key.kind if key.kind in _ORDER else _CUSTOM if _is_custom(key) else _BUILT_IN)
+        return _ORDER.index(key.kind if key.kind in _ORDER else _CUSTOM if is_custom(key) else _BUILT_IN)
 
     return tuple(map(str, sorted(keys, key=lambda key: (place(key), key))))
 
@@ -179,7 +175,7 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
 
 def _waits(keys: Sequence[ObjectKey]) -> list[Item]:
     """For each workload, for the webhooks for Pods, and for the webhooks of one object of each API group."""
-    examples = {group_and_kind(key.kind)[0]: key for key in keys if _is_custom(key) or key.kind == "Ingress"}
+    examples = {group_and_kind(key.kind)[0]: key for key in keys if is_custom(key) or key.kind == "Ingress"}
     return [
         *(AwaitPods(*key) for key in keys if key.kind in OWNERS),
         *(AwaitPodWebhooks(*key) for key in keys if key.kind in WEBHOOK_CONFIGURATIONS),

@@ -73,8 +73,7 @@ class AskRegistries(MakePlaceholder):
         fix = [Fix("if the registry is down or refuses the login, correct that. If it no longer has this image digest, use one that it has")]
         unpulled = (container["image"] for container in pod["spec"]["containers"] if container["name"] not in image_ids(pod))
         images = [own_names.get(image, image) for image in unpulled]
-        for image in images:
-            fix += save_image(context, member, image)
+        fix += [*save_image(context, member, image) for image in images]
         what = f"Talos could not pull an image of {self.workload} {self.member}, because K3s cannot: {problem}"
         return lost_images(context, images, what, fix)
 

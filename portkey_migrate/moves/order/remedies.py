@@ -75,7 +75,8 @@ def _last_replicas(machines: Sequence[str], needs: Needs, kubectl: str) -> Obsta
 
 def _taints(machines: Sequence[str], needs: Needs, kubectl: str) -> Obstacle:
     """Kubernetes refuses to remove a taint that a node lacks, so machines share a command only if their taints are the same."""
-    cause = f"Pods have to run on {listed(machines)}, and do not tolerate {taints_as_text(_taints_of(machines, needs))}"
+    taints = taints_as_text([*needs.taints[machine] for machine in machines])
+    cause = f"Pods have to run on {listed(machines)}, and do not tolerate {taints}"
     by_removals: dict[str, list[str]] = {}
     for machine in machines:
         removals = shell_line(sorted(f"{taint['key']}:{taint['effect']}-" for taint in needs.taints[machine]))
@@ -84,11 +85,6 @@ def _taints(machines: Sequence[str], needs: Needs, kubectl: str) -> Obstacle:
     for removals, names in by_removals.items():
         lines += [f"{kubectl} taint node {shell_line(names)} \\", f"  {removals}"]
     return Obstacle(cause, [Fix("remove it, or add a node. You can set it again after the migration:"), *_commands(lines)])
-
-
-def _taints_of(machines: Sequence[str], needs: Needs) -> Iterator[Mapping[str, str]]:
-    for machine in machines:
-        yield from needs.taints[machine]
 
 
 def _cordons(machines: Sequence[str], _needs: Needs, kubectl: str) -> Obstacle:

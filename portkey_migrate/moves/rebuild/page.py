@@ -93,8 +93,14 @@ def rebuild_of(
     saved = {key: _stage_of(key, engine) for key in singles} | dict.fromkeys(contents.generated(), "generated")
     elsewhere = [key for key in contents.from_elsewhere() if not platform.installs(key) and not contents.is_among(key, copied)]
     values = [f"{key.namespace}/{key.name}" for key in platform.values_to_save]
-    needs = Needs([*map(_named, saved)], values, [*map(_named, elsewhere)], [*platform.other_tasks], sorted(cluster.unread))
-    needs = needs._replace(components=[_named(key) for key in sorted(copied) if key.kind in OWNERS])
+    needs = Needs(
+        objects=[*map(_named, saved)],
+        values=values,
+        installations=[*map(_named, elsewhere)],
+        tasks=[*platform.other_tasks],
+        unread=sorted(cluster.unread),
+        components=[_named(key) for key in sorted(copied) if key.kind in OWNERS],
+    )
     readme = render(
         _TEMPLATE,
         {"values_file": values_file, "for_kubectl": _for_kubectl},

@@ -77,10 +77,9 @@ def target_ports(service: Object, pod: Object) -> Iterator[int]:
             yield from (declared["containerPort"] for declared in declared_ports(pod) if declared.get("name") == target)
 
 
-def declared_ports(pod: Object) -> Iterator[Object]:
+def declared_ports(pod: Object) -> list[Object]:
     """The ports that the containers in the spec of a Pod list."""
-    for container in pod["containers"]:
-        yield from container.get("ports") or ()
+    return [*(container.get("ports") or ()) for container in pod["containers"]]
 
 
 def _name(kind: str, found: Object) -> str:

@@ -32,10 +32,7 @@ def of_each_app(function: CheckFunction) -> CheckFunction:
             return function(context)
         results = []
         for name, inventory in expected_apps(context).items():
-            result = function(replace(context, subject=f"app/{name}", app=context.plan.apps[name], inventory=inventory))
-            if result.verdict == "not-yet":
-                return result
-            results.append(result)
+            results.append(function(replace(context, subject=f"app/{name}", app=context.plan.apps[name], inventory=inventory)))
         return worst_of(results, skip("the plan has no app"))
 
     return run

@@ -270,9 +270,11 @@ def first_problem(results: Iterable[CheckResult], none: CheckResult) -> CheckRes
 def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
     """The most severe result, with the messages and the fixes of all that are as severe, and with what any has for the question.
 
-    `none`: if there are no results.
+    `none`: if there are no results. The first result that is not final yet stands for all.
     """
-    ranked = sorted(results, key=lambda result: ("block", "unknown", "warn", "ok", "skip").index(result.verdict)) or [none]
+    ranked = sorted(results, key=lambda result: ("not-yet", "block", "unknown", "warn", "ok", "skip").index(result.verdict)) or [none]
+    if ranked[0].verdict == "not-yet":
+        return ranked[0]
     worst = [result for result in ranked if result.verdict == ranked[0].verdict]
     machines = grouped((result.message, result.on_machine) for result in worst)
     messages = (f"{listed(names, len(names))}: {message}" if all(names) else message for message, names in machines.items())

@@ -187,7 +187,7 @@ def _name_server(context: Context, node: Node, address: str) -> Iterator[CheckRe
     real_case="test_talos_configuration.py::test_own_configuration_needs_its_secrets",
     reads=("talos",),
     sources="facts/talos#secrets",
-    settled_by=("node", "time"),
+    settled_by=("node",),
 )
 def talos_secrets_fit(context: Context) -> CheckResult:
     """The secrets that `migrate` has are those of your own machine configurations, and of a Talos cluster that already exists."""

@@ -1,6 +1,6 @@
 """Checks of what must be committed before any app moves. They are about whole clusters. A check that fails prints the lines to commit."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, generators_in, is_automated, pause_command, tolerates_pause
@@ -24,6 +24,7 @@ _OPTIONS = "argocd.argoproj.io/sync-options"
 #: Generators that create an Application for each new folder, repository or cluster, without a list of names.
 _OPEN = frozenset({"git", "scmProvider", "pullRequest", "clusters", "plugin", "clusterDecisionResource"})
 _MOVES = frozenset({"", "HEAD", "main", "master"})
+_IGNORE_PAUSE = ("spec:", "  ignoreApplicationDifferences:", "    - jsonPointers: [/spec/syncPolicy]")
 _FROZEN = {
     "Application": ("spec: {source: {targetRevision: k3s-frozen}}",),
     "ApplicationSet": ("spec:", "  generators: [{git: {revision: k3s-frozen}}]", "  template: {spec: {source: {targetRevision: k3s-frozen}}}"),
@@ -33,10 +34,6 @@ _FROZEN = {
 def _apps(plan: Plan, but: str = "") -> frozenset[str]:
     """The names of the plan's apps and their members, without the apps that have the method `but`."""
     return frozenset(name for app in plan.apps.values() if app.method != but for name in (app.name, *app.members))
-
-
-def _lines(*parts: Iterable[str]) -> list[Fix]:
-    return [line for part in parts for line in file_lines(*part)]
 
 
 # ---- ApplicationSets ----
@@ -54,10 +51,7 @@ def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
     reverting = [(side, ObjectMeta(found).name) for side, found in sets if not tolerates_pause(found)]
     values: Marks = {"value": len(reverting), "threshold": 0, "cluster": "both"}
     if reverting:
-        fix = _lines(*(
-            (f"# {side}: ApplicationSet {name}", "spec:", "  ignoreApplicationDifferences:", "    - jsonPointers: [/spec/syncPolicy]")
-            for side, name in reverting
-        ))  # fmt: skip
+        fix = [*file_lines(f"# {side}: ApplicationSet {name}", *_IGNORE_PAUSE) for side, name in reverting]
         return block(f"these ApplicationSets revert a sync pause at once: {', '.join(f'{name} ({side})' for side, name in reverting)}", fix, **values)
     return ok(f"{len(sets)} of {len(sets)} ApplicationSets do not revert a sync pause", **values)
 
@@ -90,7 +84,7 @@ def source_is_frozen(context: Context) -> CheckResult:
         names = grouped(sorted({what for what, _ in unfrozen}))
         kind = "ApplicationSet" if "ApplicationSet" in names else "Application"
         fix = [Fix(to_copy=f"git tag k3s-frozen -- {shell_word(now)} && git push origin k3s-frozen")]
-        fix += _lines(*((f"# source: {kind} {name}", *_FROZEN[kind]) for name in names[kind]))
+        fix += [*file_lines(f"# source: {kind} {name}", *_FROZEN[kind]) for name in names[kind]]
         counted = " and ".join(count(len(found), kind) for kind, found in names.items())
         moving = ", ".join(revision or "HEAD" for revision in values["value"])
         return block(f"{counted} on K3s follow {moving}, so a commit for Talos also changes K3s", fix, **values)
@@ -141,8 +135,7 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
         return block("; ".join(problems), fixes, **values)
     automated_apps = sorted(name for name, application in applications.items() if name in apps and is_automated(application))
     if automated_apps:
-        for name in automated_apps:
-            fixes += pause_command(context, name)
+        fixes = [*pause_command(context, name) for name in automated_apps]
         return block(f"automated sync is on for apps of the plan on Talos: {', '.join(automated_apps)}", fixes, **values)
     return ok(f"automated sync is off for all apps of the plan ({count(len(applications), 'Application')} checked)", **values)
 
@@ -164,7 +157,7 @@ def retain_is_rendered(context: Context) -> CheckResult:
     values: Marks = {"value": len(few), "threshold": 0, "cluster": "source"}
     if few:
         names = [f"{ObjectMeta(source).namespace}/{ObjectMeta(source).name}" for source in few]
-        fix = _lines(*((f"# source: ReplicationSource {name}", "spec:", '  restic: {retain: {last: "3", daily: 7, weekly: 4}}') for name in names))
+        fix = [*file_lines(f"# source: ReplicationSource {name}", "spec:", '  restic: {retain: {last: "3", daily: 7, weekly: 4}}') for name in names]
         return block(f"restic keeps fewer than {KEEPS} backups of {', '.join(names)}", fix, **values)
     if not sources:
         return warn("nothing on K3s is backed up by VolSync", cluster="source")
@@ -193,7 +186,7 @@ def claims_are_never_pruned(context: Context) -> CheckResult:
     values: Marks = {"value": len(unprotected), "threshold": 0, "cluster": "both"}
     if unprotected:
         required = f"  annotations: {{{_OPTIONS}: 'Prune=false,Delete=false'}}"
-        fix = _lines(*((f"# {side}: PersistentVolumeClaim {name}", "metadata:", required) for side, name in unprotected))
+        fix = [*file_lines(f"# {side}: PersistentVolumeClaim {name}", "metadata:", required) for side, name in unprotected]
         return block(
             f"Argo CD deletes these PVCs with their Application: {', '.join(f'{name} ({side})' for side, name in unprotected)}", fix, **values
         )
@@ -220,9 +213,10 @@ def images_are_by_digest(context: Context) -> CheckResult:
                     without_digest.append((f"{kind} {namespace}/{name}, {container['name']}", image, runs.get((namespace, image), "")))
     values: Marks = {"value": len(without_digest), "threshold": 0, "cluster": "source"}
     if without_digest:
-        fix = _lines(
-            *((f"# source and target: {where}", f"image: {shell_word(image)}@{runs or 'sha256:DIGEST'}") for where, image, runs in without_digest)
-        )
+        fix = [
+            *file_lines(f"# source and target: {where}", f"image: {shell_word(image)}@{runs or 'sha256:DIGEST'}")
+            for where, image, runs in without_digest
+        ]
         return block(f"images without a digest: {', '.join(image for _, image, _ in without_digest)}", fix, **values)
     return ok(f"{all_} of {all_} images have a digest", **values)
 

@@ -50,8 +50,7 @@ def _judge_assignment(context: Context, judged_elsewhere: Collection[str] = ()) 
     for subject in (f"app/{name}" for name in context.plan.apps):
         inventory = context.migration.recorded(subject) if context.migration.reached(subject, "routed") else None
         results += [health_of_app(subject, inventory, context)] if isinstance(inventory, AppInventory) else []
-    waiting = next((found for found in results if found.verdict == "not-yet"), None)
-    return waiting or worst_of([found for found in results if found.verdict != "ok"], result)
+    return worst_of([found for found in results if found.verdict != "ok"], result)
 
 
 def _unassigned(context: Context, judged_elsewhere: Collection[str]) -> CheckResult:

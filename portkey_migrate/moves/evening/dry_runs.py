@@ -112,8 +112,6 @@ def pods_pass_pod_security(context: Context) -> CheckResult:
     for member in inventory.members:
         if namespace := _namespace_like_talos(context, member.namespace):
             results += (_admission(context, member, pod, namespace) for pod in _pods(context, member))
-    if waiting := [result for result in results if result.verdict == "not-yet"]:
-        return waiting[0]
     return worst_of(results, skip("Talos will admit any Pod in the namespaces of the app", cluster="source"))
 
 

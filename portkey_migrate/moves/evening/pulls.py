@@ -88,8 +88,7 @@ class AskRegistries(MakePlaceholder):
 def registries_have_the_images(context: Context) -> CheckResult:
     """A kubelet on K3s pulls each image of the app from its registry. In a rolling migration, only those that an operator's Pods always pull."""
     results = [step.answer(context) for step in ask_registries(inventory_of(context))]
-    pending = [result for result in results if result.verdict == "not-yet"]
-    return pending[0] if pending else worst_of(results, skip("the app has no Pod"))
+    return worst_of(results, skip("the app has no Pod"))
 
 
 def images_to_pull(context: Context, member: Member) -> dict[str, str]:

@@ -382,9 +382,7 @@ class JudgeTrial(TrialStep):
         changes = [restarts, [condition_of(pod, "Ready") for pod in pods.values()], [answer["since"] for answer in answers.values()]]
         unready = [name for name, pod in pods.items() if not is_ready(pod)]
         too_large = (found.starts_empty for found in map(EmptyCopy.of, context.results.values()) if found)
-        calls: list[str] = []
-        for report in reports.values():
-            calls += report.get("calls", ())
+        calls = [*report.get("calls", ()) for report in reports.values()]
         silent = {name for name in pods if reports[name].get("silent")}
         return Sighting(
             seconds,

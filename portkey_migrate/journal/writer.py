@@ -383,7 +383,7 @@ class Journal(Queries):
         self._commits.write(lambda db: require_one_row(db.execute(statements.RESOLVE, values), self._commits.path))
         return self.row(transition_id, n)
 
-    # ---- copies and restores. All that they record is in `meta`, which earlier versions ignore ----
+    # ---- copies and restores. All that they record is in `meta` ----
 
     def image(self) -> tuple[Position, bytes]:
         """The journal as one file, with its position."""

@@ -37,6 +37,7 @@ from portkey_migrate.inspection.storage.longhorn import ALLOW_THE_DRAIN, show_re
 from portkey_migrate.inspection.workloads.images import digests_of
 from portkey_migrate.machines.longhorn_drain import apps_with_shares_on, refusal_of_settings
 from portkey_migrate.machines.nodes import NodeStep
+from portkey_migrate.machines.own_node import own_node
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers.record import read_answers
 
@@ -149,17 +150,16 @@ def k3s_is_unused(plan: Plan, assignment: Assignment, reached: Callable[[str, st
 )
 def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     """All Pods of the node fit on the remaining nodes, except for those that the plan allows to wait."""
-    if context.node is None:
-        return unknown("the node is not known here", cluster="source")
+    node = own_node(context)
     if context.machine is not None and context.machine.is_last_server:
         return ok("K3s is decommissioned with this node, so its Pods do not move", cluster="source")
-    moving = pods_on(context, context.node.name)
-    places = [other for other in places_of(context, "source") if ObjectMeta(other.node).name != context.node.name]
+    moving = pods_on(context, node.name)
+    places = [other for other in places_of(context, "source") if ObjectMeta(other.node).name != node.name]
     bound = [(pod, device) for pod in moving if (device := device_of(pod))]
     waiting = [*bound, *place((pod for pod in moving if not device_of(pod)), places)]
-    refused = [(pod, why) for pod, why in waiting if not may_wait(pod, context.node, context)]
+    refused = [(pod, why) for pod, why in waiting if not may_wait(pod, node, context)]
     values: Marks = {"value": len(refused), "threshold": 0, "cluster": "source"}
-    interrupted = {*interrupted_apps(context, "source", context.node.name), *apps_with_shares_on(context, context.node.name)}
+    interrupted = {*interrupted_apps(context, "source", node.name), *apps_with_shares_on(context, node.name)}
     if down := [app for app in context.plan.apps if app in interrupted]:
         values |= {"for_the_question": f"Requests to {listed(down)} can fail until the Pods run again.", "about_the_drain": True}
     if refused and k3s_is_unused(context.plan, read_assignment(context), context.migration.reached):
@@ -167,7 +167,7 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     if refused:
         findings = []
         for pod, _ in refused:
-            findings += _unaccepted_waits(pod, context.node, context)
+            findings += _unaccepted_waits(pod, node, context)
         refusal = block(f"these Pods fit on no other K3s node: {_with_reasons(refused)}", "move these apps first", **values)
         return judged(context.plan, sorted(findings, key=str), refusal)
     if waiting:
@@ -252,11 +252,10 @@ def _closed_windows(restarted: Sequence[tuple[str, Mapping[str, Any]]], node: No
 )
 def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (one for each verdict)
     """Each Pod of the node has a controller, which recreates it on another node. A Pod that must be restarted for that is within its window."""
-    if context.node is None:
-        return unknown("the node is not known here", cluster="both")
+    node = own_node(context)
     # The node is in one of the clusters: a rollback drains it on the target.
     sides = [side for side in ("source", "target") if side in context.systems]
-    moving = [(side, pod) for side in sides for pod in pods_on(context, context.node.name, side)]
+    moving = [(side, pod) for side in sides for pod in pods_on(context, node.name, side)]
     alone = sorted(name_of(pod) for _, pod in moving if not controller_of(pod))
     values: Marks = {"value": len(moving) - len(alone), "threshold": len(moving), "cluster": "both"}
     if alone:
@@ -275,7 +274,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         fix = Fix(to_copy=KUBECTL.line(context, side, protected[0]["metadata"]["namespace"], "scale", *deployments, "--replicas=2"))
         return block(f"Longhorn lets these Pods be evicted only if each has a second replica: {listed([*map(name_of, protected)])}", fix, **values)
     is_drained = not context.key and not (context.machine is not None and context.machine.is_last_server)
-    if is_drained and "source" in sides and (refusal := refusal_of_settings(context, context.node.name)):
+    if is_drained and "source" in sides and (refusal := refusal_of_settings(context, node.name)):
         return refusal.until("app")
     if is_drained and (refusal := next(obstacles_to_restart(context, "source", (pod for side, pod in moving if side == "source")), None)):
         return refusal
@@ -283,11 +282,11 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         names = ", ".join(sorted(name_of(pod) for _, pod in restarted))
         why = f"these Pods are restarted, because their disruption budgets forbid every eviction: {names}"
         try:
-            windows = {} if context.key else _closed_windows(restarted, context.node, context)
+            windows = {} if context.key else _closed_windows(restarted, node, context)
         except Blocked as error:
             return unknown(f"{why}. Their apps are not known: {error.what}", error.advice, **values).until("time")
         if windows:
             what = f"{why}. {', '.join(f'{app} may be down only {window}' for app, window in windows.items())}"
-            return report(context, "restart", windows, what, "wait for the window", subject=f"node/{context.node.name}", **values).until("time")
+            return report(context, "restart", windows, what, "wait for the window", subject=f"node/{node.name}", **values).until("time")
         return warn(why, **values)
     return ok(f"{len(moving)} of {len(moving)} Pods have a controller", **values)

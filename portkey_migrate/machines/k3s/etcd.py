@@ -9,10 +9,11 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import KURED_LOCK
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import NodeInventory, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, unknown
+from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok
 from portkey_migrate.core.text import age, count
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import ETCD, REMOVE, is_being_removed, is_removed, is_voter
+from portkey_migrate.machines.own_node import own_machine
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 SNAPSHOT_LIMIT = timedelta(hours=24)
@@ -57,9 +58,8 @@ def k3s_keeps_quorum(context: Context) -> CheckResult:
 )  # fmt: skip
 def k3s_member_is_removed(context: Context) -> CheckResult:
     """The server is no longer a member of K3s' etcd, and all others vote."""
-    if context.machine is None:
-        return unknown("the node is not known here", cluster="source")
-    members, name = _members(context), context.machine.name
+    machine = own_machine(context)
+    members, name = _members(context), machine.name
     if name in members and (not is_removed(members[name]) or _is_deleted(members[name])):
         return not_yet(f"{name} is still a member of K3s' etcd", _NODES, "K3s to remove the etcd member", cluster="source")
     others = {other: node for other, node in members.items() if other != name}
@@ -73,15 +73,14 @@ def k3s_member_is_removed(context: Context) -> CheckResult:
 @check(scenario="member-not-removed", reads=("source",), sources="facts/k3s#removing-a-server, facts/etcd#removing-a-member")
 def k3s_removes_no_member(context: Context) -> CheckResult:
     """K3s runs, and will not remove the etcd member of the node that rejoins. K3s can remove a member minutes after the request."""
-    if context.machine is None:
-        return unknown("the node is not known here", cluster="source")
-    if "source" not in context.sides and not context.machine.is_last_server:
+    machine = own_machine(context)
+    if "source" not in context.sides and not machine.is_last_server:
         last = _last_server(context)
         fix = Fix(to_copy=f"migrate rollback node {last}") if last else ""
         return block(f"no K3s server is left that this node could join{(f'; the last one was {last}' if last else '')}", fix)
-    node = _members(context).get(context.machine.name) if "source" in context.sides else None
+    node = _members(context).get(machine.name) if "source" in context.sides else None
     if node is not None and is_being_removed(node):
-        name = context.machine.name
+        name = machine.name
         why = f"K3s is still removing the etcd member of {name}"
         withdraw = KUBECTL.line(context, "source", "", "annotate", "node", name, f"{REMOVE}-")
         fix = Fix(f"keep K3s running on {name}, and withdraw the request", withdraw)
@@ -108,14 +107,13 @@ def _is_deleted(node: Mapping[str, Any]) -> bool:
 )  # fmt: skip
 def k3s_server_is_back(context: Context) -> CheckResult:
     """The machine is a Ready K3s node again, and its etcd member votes if it had one."""
-    if context.machine is None:
-        return unknown("the node is not known here", cluster="source")
-    name = context.machine.name
+    machine = own_machine(context)
+    name = machine.name
     values: Marks = {"cluster": "source"}
     node = next((one for one in context.list("source", "Node") if ObjectMeta(one).name == name), None)
     if node is None or not is_node_ready(node):
         return not_yet(f"{name} is not {'a K3s node' if node is None else 'Ready'} yet", _NODES, "the node to be Ready", **values)
-    if context.machine.etcd and not is_voter(node):
+    if machine.etcd and not is_voter(node):
         return not_yet(f"the etcd member of {name} does not vote yet", _NODES, "the etcd member to vote", **values)
     return ok(f"{name} is back", **values)
 

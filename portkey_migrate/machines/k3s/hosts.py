@@ -21,6 +21,7 @@ from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.inspection.network.kube_vip import kube_vip_addresses
 from portkey_migrate.inspection.nodes.k3s_servers import is_being_removed, is_removed, machine_of, ready_servers, service_of
+from portkey_migrate.machines.own_node import own_machine, own_node
 from portkey_migrate.machines.talos import boards
 from portkey_migrate.machines.talos.installation import refusal_of_installer
 from portkey_migrate.systems.k3s.hosts import hosts_of
@@ -245,9 +246,8 @@ def k3s_service_can_be_controlled(context: Context, node: Node) -> CheckResult:
 @check(scenario="kubeconfig-names-the-machine", reads=("source",), sources="facts/k3s#the-address-of-the-api-server", foresees=True)
 def k3s_api_is_elsewhere(context: Context) -> CheckResult:
     """The K3s kubeconfig does not point to the node that is switched off, unless K3s is decommissioned with that node."""
-    node, machine = context.node, context.machine
-    if node is None or machine is None:
-        return unknown("the node is not known here", cluster="source")
+    node = own_node(context)
+    machine = own_machine(context)
     if not machine.server or machine.is_last_server or node.method == STOPPED_NODE:
         return ok("no API server that is still needed is switched off", cluster="source")
     api = kube_of(context, "source").addresses()

@@ -22,6 +22,7 @@ from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, Da
 from portkey_migrate.inspection.storage.longhorn import show_replicas
 from portkey_migrate.machines.k3s.other_files import other_files
 from portkey_migrate.machines.longhorn_drain import another_replica, way_past_a_last_replica
+from portkey_migrate.machines.own_node import own_node
 from portkey_migrate.machines.talos.installation import k3s_machines
 
 # ---- before a machine gets Talos ----
@@ -34,9 +35,8 @@ _SOURCES = "facts/k3s#what-k3s-brings-along, facts/k3s#files-beside-k3s, facts/k
 @check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES, causes=("local-data", "order"), warns_ahead=False)
 def node_disk_has_no_data(context: Context) -> CheckResult:
     """All data on the node, also outside Kubernetes, was copied or exported, has a healthy replica that stays, or the plan leaves it behind."""
-    node, plan = context.node, context.plan
-    if node is None:
-        return unknown("the node is not known here", cluster="source")
+    node = own_node(context)
+    plan = context.plan
     # If everything moves at once, K3s ends with the first machine, and nothing can be read from the others any more.
     machines = plan.k3s_machines if node.all_at_once else {node.name}
     state = EXPORTED if node.all_at_once else "committed"

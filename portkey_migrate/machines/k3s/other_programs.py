@@ -21,7 +21,8 @@ from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.machines.talos.installation import k3s_machines, of_each_machine
 from portkey_migrate.systems.k3s.hardware import read_name_servers, service_of
 from portkey_migrate.systems.k3s.hosts import hosts_of
-from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, Read, read_containers, read_listeners
+from portkey_migrate.systems.k3s.k3s_service import Read
+from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, read_containers, read_listeners
 from portkey_migrate.systems.k3s.own_jobs import read_own_jobs
 
 _DNS_PORT = 53

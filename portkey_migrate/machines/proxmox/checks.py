@@ -12,6 +12,7 @@ from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.inspection.nodes.k3s_servers import machine_of
 from portkey_migrate.inspection.storage.nfs import overlap
+from portkey_migrate.machines.own_node import own_node
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.proxmox import proxmox_of
@@ -23,9 +24,7 @@ from portkey_migrate.systems.proxmox import proxmox_of
 )  # fmt: skip
 def vm_is_the_machine(context: Context) -> CheckResult:
     """The VM in the plan is the machine on which the K3s node runs: both have the same hardware UUID."""
-    node = context.node
-    if node is None:
-        return unknown("the node is not known here", cluster="proxmox")
+    node = own_node(context)
     if node.new is not None or not node.vm:
         return ok("the node has no VM yet", cluster="proxmox")
     vm = proxmox_of(context).vm(node.vm)
@@ -47,9 +46,7 @@ def vm_is_the_machine(context: Context) -> CheckResult:
 )  # fmt: skip
 def vm_id_is_free(context: Context) -> CheckResult:
     """No other VM has the id of a VM that `migrate` is to create."""
-    node = context.node
-    if node is None:
-        return unknown("the node is not known here", cluster="proxmox")
+    node = own_node(context)
     if node.new is None or not node.vm:
         return ok("no VM is created", cluster="proxmox")
     other = proxmox_of(context).vms().get(str(node.vm))
@@ -75,9 +72,8 @@ def _host(context: Context) -> str:
 )  # fmt: skip
 def proxmox_has_room(context: Context) -> CheckResult:
     """The storage has enough free space for the new disk, and for a new VM the host has enough free memory."""
-    node, host = context.node, _host(context)
-    if node is None:
-        return unknown("the node is not known here", cluster="proxmox")
+    node = own_node(context)
+    host = _host(context)
     if not host:
         return ok("the machine is not a Proxmox VM", cluster="proxmox")
     storage, needed = node.machine.storage, node.machine.disk * GIB
@@ -101,9 +97,8 @@ def proxmox_has_room(context: Context) -> CheckResult:
 )  # fmt: skip
 def talos_iso_exists(context: Context) -> CheckResult:
     """The host of the VM has the Talos ISO that the plan names."""
-    node, host = context.node, _host(context)
-    if node is None:
-        return unknown("the node is not known here", cluster="proxmox")
+    node = own_node(context)
+    host = _host(context)
     if not host:
         return ok("the machine is not a Proxmox VM", cluster="proxmox")
     iso = node.machine.iso

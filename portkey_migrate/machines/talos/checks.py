@@ -19,6 +19,7 @@ from portkey_migrate.core.text import count, listed
 from portkey_migrate.inspection.network.kube_vip import kube_vip_addresses
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.nodes.k3s_servers import addresses_of
+from portkey_migrate.machines.own_node import own_node
 from portkey_migrate.machines.proxmox.steps import outdated_disk
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
@@ -161,10 +162,9 @@ def _setup(context: Context, node: Node) -> Setup:
 @check(scenario="machine-of-another-node", reads=("talos", "proxmox"), timeout=_BOOT, sources="facts/talos#the-right-machine")
 def machine_is_in_maintenance(context: Context) -> CheckResult:
     """Talos waits for a configuration at the node's IP address, and the machine there has the node's MAC address."""
-    if context.node is None:
-        return unknown("only a node has a machine", cluster="talos")
+    node = own_node(context)
     name, address = _machine(context)
-    wanted = mac_of(context, context.node)
+    wanted = mac_of(context, node)
     machine = talos_of(context).machine(address)
     values: Marks = {"value": machine["stage"], "threshold": "maintenance", "cluster": "talos"}
     if machine["configured"]:
@@ -176,7 +176,7 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     values |= {"value": ", ".join(macs), "threshold": wanted}
     if not wanted:
         return unknown(f"the MAC address of {name} is not known", Fix("add it to the node in phases/migration.yaml", "mac: ADDRESS"), **values)
-    result = _compare_macs(context, context.node, wanted, macs)
+    result = _compare_macs(context, node, wanted, macs)
     return result.having(**values)
 
 
@@ -206,9 +206,7 @@ def _compare_macs(context: Context, node: Node, wanted: str, macs: Sequence[str]
 @check(scenario="machine-with-two-disks", reads=("talos", "proxmox"), sources="facts/talos#the-right-disk")
 def install_disk_is_known(context: Context) -> CheckResult:
     """Talos finds the disk that the plan names now, and that disk is empty or was named in a question. The card of a board is large enough."""
-    if context.node is None:
-        return unknown("only a node has a machine", cluster="talos")
-    node = context.node
+    node = own_node(context)
     waits: Marks = {"cluster": "talos", "owner_can_mend": True}
     if is_edited(context.plan, node) or outdated_disk(context, node) or install_disk.has_changed(hardware_of(context, node), node, context.plan.home):
         return block(f"the plan for {node.name} has changed since this installation began", _USES_THE_PLAN, **waits)

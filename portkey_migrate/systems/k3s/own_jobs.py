@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from portkey_migrate.core.text import visible
-from portkey_migrate.systems.k3s.listeners import Read
+from portkey_migrate.systems.k3s.k3s_service import Read
 
 #: Snap writes its units where an owner does.
 _IS_OF_A_SNAP = 'grep -qsx X-Snappy=yes "$unit"'

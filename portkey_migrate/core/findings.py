@@ -7,13 +7,13 @@ import hashlib
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Unpack
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fixes, HowToAccept
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.findings import FINDINGS, Finding, Loss
-from portkey_migrate.core.model.results import CheckResult, block
+from portkey_migrate.core.model.results import CheckResult, Marks, block
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import listed
 
@@ -25,7 +25,9 @@ def accepts(plan: Plan, finding: Finding) -> bool:
     return any(line.covers(finding) or line.covers(_printable(finding)) for line in plan.accepted(finding.name, finding.subject))
 
 
-def report(context: Context, name: str, objects: Iterable[str], what: str, fix: Fixes = "", *, subject: str = "", **values: Any) -> CheckResult:
+def report(
+    context: Context, name: str, objects: Iterable[str], what: str, fix: Fixes = "", *, subject: str = "", **values: Unpack[Marks]
+) -> CheckResult:
     """The result for a row of `FINDINGS`. Each of `objects` gets its own line. `fix`: how the operator avoids it. `worst_of` joins results."""
     subject = subject or context.subject
     findings = [Finding(subject, name, object_) for object_ in [*objects] or [""]]

@@ -11,47 +11,10 @@ from portkey_migrate.core.model import Ref
 from portkey_migrate.core.text import listed, visible
 lazy from portkey_migrate.core.model.stored_values import decode
 
-#: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
-FOR_THE_QUESTION = "for_the_question"
-#: A value of a result of an app: that sentence also holds if everything moves at once, where one task asks for all apps.
-FOR_THE_EVENING = "for_the_evening"
-#: A value of a result: it names this known loss (`core/findings.py`), which also a check that otherwise only warns can refuse.
-LOSS = "loss"
-#: A value of a result: the line of each finding that the plan accepts → what was found.
-ACCEPTED = "accepted"
-#: A value of a result: that sentence is left out of the question about the disk, which comes after the machine has left K3s.
-ABOUT_THE_DRAIN = "about_the_drain"
-#: A value of a result whose message does not name its machine. `worst_of` names all machines with the same message at once.
-ON_MACHINE = "on_machine"
-#: A value of a result: how an app answers at each place (`core/model/answers.py`).
-RECORDED_ANSWERS = "answers"
-#: A value of a result that blocks a step: its work was lost, for example with a Pod, and the engine may send its change again.
-SEND_AGAIN = "send_again"
-#: A value of a result: the parts of an estimated downtime, as the question names them. `value` is their sum.
-EXPECTED_DOWNTIME = "expected_downtime"
-#: A value of a result: the machines of K3s that have the old volumes of an app. "" stands for those of a volume that names none.
-VOLUME_MACHINES = "volume_machines"
-#: A value of a result that is not final yet: the share of the work that is done, from 0 to 1, for a progress bar.
-PROGRESS = "progress"
-#: A value of a result that is not final yet: what it waits for has a deadline that lies ahead, so its own time-out has not begun.
-END_IS_KNOWN = "end_is_known"
-#: A value of a result in a rollback: what the operator has to do, although the rollback has ended.
-NEEDS_ACTION = "needs_action"
-#: A value of a result that stops the conversion of a machine: its owner can remove the cause, so no automatic rollback follows.
-OWNER_CAN_MEND = "owner_can_mend"
-#: A value of a result that ends a commit whose rows have taken back all their changes: the sentence about the state of the app.
-TAKEN_BACK = "taken_back"
-
 #: What can turn a refusal into a pass before the turn of its subject: an earlier "app", "node" or "drain" (a node that leaves K3s), a "commit" in
 #: Git, or "time", if the refusal ends by itself or by what the plan does meanwhile.
 Settler = Literal["commit", "app", "node", "drain", "time"]
 Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
-#: The key in the values of a result that names something which stays after a rollback, and which the operator has to know of.
-LEFTOVER = "kept"
-#: Beside it: the sentence about it, if that is not the message of the result.
-LEFTOVER_TEXT = "kept_text"
-#: The key in the values of a `not-yet` whose message quotes an error: the seconds for which that error is a normal part of the wait.
-NORMAL_FOR = "normal_for"
 
 
 class Marks(TypedDict, total=False):
@@ -232,29 +195,29 @@ class CheckResult:
         return self.changed(causes=self.causes.union(causes))
 
 
-def ok(why: str = "", **values: Any) -> CheckResult:
-    return CheckResult("ok", message=why).having(**values)
+def ok(why: str = "", **marks: Unpack[Marks]) -> CheckResult:
+    return CheckResult("ok", message=why).having(**marks)
 
 
-def skip(why: str, **values: Any) -> CheckResult:
+def skip(why: str, **marks: Unpack[Marks]) -> CheckResult:
     """There is nothing to check."""
-    return CheckResult("skip", message=why).having(**values)
+    return CheckResult("skip", message=why).having(**marks)
 
 
-def warn(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
-    return CheckResult("warn", message=why, fixes=_lines(fix)).having(**values)
+def warn(why: str, fix: Fixes = "", **marks: Unpack[Marks]) -> CheckResult:
+    return CheckResult("warn", message=why, fixes=_lines(fix)).having(**marks)
 
 
-def block(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
-    return CheckResult("block", message=why, fixes=_lines(fix)).having(**values)
+def block(why: str, fix: Fixes = "", **marks: Unpack[Marks]) -> CheckResult:
+    return CheckResult("block", message=why, fixes=_lines(fix)).having(**marks)
 
 
-def unknown(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
-    return CheckResult("unknown", message=why, fixes=_lines(fix)).having(**values)
+def unknown(why: str, fix: Fixes = "", **marks: Unpack[Marks]) -> CheckResult:
+    return CheckResult("unknown", message=why, fixes=_lines(fix)).having(**marks)
 
 
-def not_yet(why: str, watch: Ref | None = None, waits_for: str = "", **values: Any) -> CheckResult:
-    return CheckResult("not-yet", message=why, watch=watch, waits_for=waits_for).having(**values)
+def not_yet(why: str, watch: Ref | None = None, waits_for: str = "", **marks: Unpack[Marks]) -> CheckResult:
+    return CheckResult("not-yet", message=why, watch=watch, waits_for=waits_for).having(**marks)
 
 
 def first_problem(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:

@@ -38,6 +38,8 @@ def _forward(method: Method, app: App, inventory: AppInventory) -> Recipe:
         recipe = method.forward(app, inventory)
         # The relays replace the way on which a move without them has led callers from Talos to K3s.
         recipe = {**recipe, "prepared": [*recipe["prepared"], *Rerouting(with_calls).stop_leading_calls()]}
+    if "committed" not in recipe:  # a method need not use each state
+        return recipe
     commit = recipe["committed"]
     first = next((n + 1 for n, item in enumerate(commit) if isinstance(item, Confirm)), 0)
     return {**recipe, "committed": [*commit[:first], *protect_copies(inventory), *commit[first:]]}

@@ -52,7 +52,7 @@ def steps(*objects, state=STATE):
 
 
 def test_operator_is_copied_after_its_state_and_has_time_to_replace_it():
-    assert steps(SECRET, KEYRING, "Deployment/wiki/operator")[2:15] == [
+    assert steps(SECRET, KEYRING, "Deployment/wiki/operator")[4:17] == [
         *("platform-object:Secret", "platform-object:Keyring", "give-to-owner:Secret", "carry-status:Keyring", "platform-object:Deployment"),
         *("platform-pods:Deployment", "platform-webhooks:Keyring", "await-operators:target@first", "give-to-owner:Secret", "carry-status:Keyring"),
         *("await-operators:target@again", "operators-have-their-state", "return-fields:Namespace"),

@@ -2,8 +2,10 @@
 
 from dataclasses import fields
 
-import portkey_migrate.moves.registry  # noqa: F401 (it imports all checks and steps)
 from portkey_migrate.core.model.results import Details
+from portkey_migrate.moves import registry  # noqa: F401 (it imports all checks and steps)
+from portkey_migrate.moves.rollback import undos  # noqa: F401 (the engine has details too)
+from portkey_migrate.moves.subjects import shared_steps  # noqa: F401 (as above)
 
 STORED = """
     addresses address answered answers backed_up bytes connection_wait content declared delay_seconds deleted differences digests digests_of_tags

@@ -23,7 +23,7 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 
 _REAL_CASE = "test_git.py::test_one_kustomization_for_the_whole_repository"
-_LOOK_AGAIN: Marks = {"retry_after": 2.0}
+_LOOK_AGAIN = 2.0
 
 
 def engine_of(context: Context) -> GitOps:
@@ -87,7 +87,7 @@ def git_has_the_folder(context: Context) -> CheckResult:
     what = f"commit what `migrate git` writes: {'Git has other files in' if live else 'Talos has not read'} {folder.location.top}"
     problem = engine.progress(context, root) if root is not None else ok()
     words = f": {problem.message}" if problem.verdict == "block" else ""
-    result = not_yet(f"{what}{words}", Ref("target", marker.kind, marker.namespace, ""), "your commit", **values, **_LOOK_AGAIN)
+    result = not_yet(f"{what}{words}", Ref("target", marker.kind, marker.namespace, ""), "your commit", **values, retry_after=_LOOK_AGAIN)
     return result.changed(fix=CommitOfTalosFolder("run `migrate git`, then commit and push what it writes"))
 
 

@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import REPLICAS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.changes import annotation_path
-from portkey_migrate.core.model.results import CheckResult, Details, Marks, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, Details, block, not_yet, ok, warn
 from portkey_migrate.core.text import count
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.images import changed_images, digest, digests_of, images_of, tag_of
@@ -27,7 +27,7 @@ _OWN_STRATEGY = annotation_path("portkey-migrate.io/own-strategy")
 #: Seconds for which a Pod may take to start: the limit of the app's downtime, within these bounds.
 _SHORTEST_PATIENCE, _LONGEST_PATIENCE = 300.0, 1800.0
 _MARGIN = 90.0  # seconds by which a step gives up before its time-out would stop the commit
-_LOOK_AGAIN: Marks = {"retry_after": 5.0}
+_LOOK_AGAIN = 5.0
 
 
 @dataclass(frozen=True)
@@ -62,7 +62,7 @@ def rollout_of(context: Context, ref: Ref) -> CheckResult:
     why, looks = explain(context, ref, new)
     old = f", and {count(len(pods) - len(new), 'old Pod')}" if len(new) < len(pods) else ""
     what = f"{name} has {ready} of {wanted_pods(workload)} new Pods ready{old}" + (f": {why}" if why else "")
-    return block(what, looks) if cannot_start(new) else not_yet(what, watch, "Pods to be ready", **_LOOK_AGAIN).changed(fix=looks)
+    return block(what, looks) if cannot_start(new) else not_yet(what, watch, "Pods to be ready", retry_after=_LOOK_AGAIN).changed(fix=looks)
 
 
 def _is_observed(workload: Object) -> bool:

@@ -23,6 +23,7 @@ from portkey_migrate.inspection.nodes.placement import quantity, requests_of
 from portkey_migrate.machines.proxmox.usb import MapUsbDevice
 from portkey_migrate.moves.registry import CHECKS, check_by_id
 from portkey_migrate.moves.state_machines.node import CONVERSION, DRAIN
+from portkey_migrate.moves.subjects.entry_checks import run_check
 from portkey_migrate.systems.k3s.k3s_service import K3sService
 from tests.machines.k3s.three_servers import MACHINE, NODE, NOW, SETTINGS, VM, Home, pod, reach_api_at, server
 from tests.support.accepting import accepting
@@ -398,7 +399,7 @@ def test_check_without_a_node_does_not_claim_that_it_is_converted(home: Home, id
     context = home.context()
     context.plan = replace(context.plan, nodes={context.node.name: context.node})
     context.node = context.machine = None
-    result = check_by_id(id_).run(context)
+    result = run_check(context, "task/a", check_by_id(id_), NOW, lambda _: None).result
     if id_ in ("k3s-service-can-be-controlled", "machine-firmware-fits", "vm-can-be-changed"):
         assert result.message == "nodes checked: 1"
     else:

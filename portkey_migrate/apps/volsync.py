@@ -19,6 +19,7 @@ from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.core.model.shown_details import SavedSnapshot
 from portkey_migrate.core.steps import Sharing, Step
+from portkey_migrate.core.titles import Title
 
 # ---- status ----
 
@@ -130,6 +131,7 @@ class SafetyBackup(Step):
 
     kind = "safety-backup"
     name_format = "safety-backup:source/{source}"
+    title = Title("Back up on K3s")
     timeout = 1800.0
     namespace: str
     source: str
@@ -184,6 +186,7 @@ class CopyBackupRepository(Step):
 
     kind = "backup-repository"
     name_format = "backup-repository:target/{namespace}/{replication_source}"
+    title = Title("Back up on Talos", undo="Stop the backups on Talos")
     verbs = ("get", "create", "delete")
     sharing = Sharing.WITH_APPS
     namespace: str
@@ -228,6 +231,7 @@ class CopyBackupSchedule(CopyObject):
     """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
 
     kind = "backup-schedule"
+    title = Title("Back up on Talos", undo="Stop the backups on Talos")
     effect = "backs-up:target"
 
     def content(self, context: Context) -> Fields:

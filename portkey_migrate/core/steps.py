@@ -18,6 +18,7 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.core.model.tasks import OwnCommand
+from portkey_migrate.core.titles import Title
 
 _ATTRIBUTE = re.compile(r"\{(.+?)\}")
 
@@ -123,6 +124,11 @@ class Step(_Dataclass):
     def name(self) -> str:
         """Unique in a recipe, for example `scale-to-0:source/vaultwarden`."""
         return _ATTRIBUTE.sub(lambda found: str(attrgetter(found[1])(self)), self.name_format)
+
+    @property
+    def title(self) -> Title:
+        """Its line in the progress. A cutover has to fit on one screen, so most steps have none."""
+        return Title()
 
     @property
     def switchover(self) -> bool:

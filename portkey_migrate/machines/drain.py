@@ -26,6 +26,7 @@ from portkey_migrate.core.model.results import (
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.steps import OnRollback, Retry
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.assignment.pods import apps_of_pod, interrupted_apps
@@ -44,6 +45,8 @@ from portkey_migrate.traffic.answers.record import read_answers
 
 class _OfDrain(NodeStep):
     """Ends Pods of the node, one with each call."""
+
+    title = Title("Drain the node on {side}", undo="Let {side} use the node")
 
     #: Pods do not return to a node: their controllers create new ones, which the scheduler places.
     on_rollback = OnRollback.NOTHING

@@ -7,6 +7,7 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, NodeInventory, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.nodes.k3s_servers import REMOVE, REMOVED, STARTUP_TAINTS, is_removed
 from portkey_migrate.inspection.nodes.on_talos import kept_labels, kept_taints
@@ -34,6 +35,7 @@ class Cordon(NodeStep):
 
     kind = "cordon"
     name_format = "cordon:{side}/{node}"
+    title = Title("Drain the node on {side}", undo="Let {side} use the node")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return {"spec.unschedulable": True} if observed.object is not None else None
@@ -57,6 +59,7 @@ class RemoveEtcdMember(K3sNodeStep):
     """
 
     kind = "remove-etcd-member"
+    title = Title("Remove it from K3s' etcd")
     #: K3s deletes the annotation when it has removed the member.
     on_rollback = OnRollback.NOTHING
 
@@ -99,6 +102,7 @@ class DeleteNode(NodeStep):
 
     kind = "delete-node"
     name_format = "delete-node:{side}/{node}"
+    title = Title("Delete the node on {side}")
     #: The machine registers its Node again when it starts.
     on_rollback = OnRollback.NOTHING
     timeout = 300.0

@@ -33,6 +33,7 @@ from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_
 from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.core.titles import CREATES_OBJECTS
 from portkey_migrate.inspection.nodes.machine_data import folders_left_behind
 from portkey_migrate.inspection.nodes.on_talos import with_node_names
 from portkey_migrate.inspection.objects.metadata import without_settings_of_engines
@@ -72,6 +73,7 @@ class CopyObject(StepOnTalos):
 
     kind = "object"
     name_format = "object:target/{object_kind}/{namespace}/{object}"
+    title = CREATES_OBJECTS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
     sharing = Sharing.WITH_APPS
     ingress_class: str = ""  # of an Ingress, if the target has another controller

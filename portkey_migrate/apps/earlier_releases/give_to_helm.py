@@ -13,6 +13,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing
+from portkey_migrate.core.titles import COPIES_SETTINGS
 
 _GIVEN = annotation_path("portkey-migrate.io/given-to-helm")
 #: Helm sets this label on each object. If no field had a manager, the next apply would give all of them to `before-first-apply`.
@@ -68,6 +69,7 @@ class GiveDefinitionToHelm(GiveToHelm):
     """Lets the chart that has a definition change the copy of it."""
 
     kind = "give-definition-to-helm"
+    title = COPIES_SETTINGS
     sharing = Sharing.NONE
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:

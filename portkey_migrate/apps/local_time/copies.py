@@ -16,6 +16,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.time_zones import is_utc, zone_file
+from portkey_migrate.core.titles import CREATES_OBJECTS
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.platform.product import chosen_name
 
@@ -75,6 +76,7 @@ class MakeZoneFiles(Step):
 
     kind = "zone-files"
     name_format = "{kind}:target/{workload}/{namespace}/{member}"
+    title = CREATES_OBJECTS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     workload: str
     namespace: str

@@ -10,6 +10,7 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Re
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Step
+from portkey_migrate.core.titles import Title
 
 
 class _OfSetting(Step):
@@ -55,6 +56,7 @@ class CarrySetting(_OfSetting):
     """Gives a Secret or a ConfigMap of K3s the values that it has on Talos."""
 
     kind = "carry-setting"
+    title = Title("Carry the settings back")
 
     def ref(self, context: Context) -> Ref:
         return self.key.ref("source")

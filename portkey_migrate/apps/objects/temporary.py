@@ -7,6 +7,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, fence_label, fence_stamp, lineage_of
 from portkey_migrate.core.model import Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 
 #: In place of a kind: a label of a namespace.
 LABEL = "label"
@@ -17,6 +18,7 @@ class RemoveTemporary(Step):
 
     kind = "remove-temporary"
     name_format = "{kind}:{namespace}/{object_name}"
+    title = Title("Remove temporary objects")
     #: Nothing can return to K3s any more.
     on_rollback = OnRollback.NOTHING
     verbs: ClassVar[tuple[str, ...]] = ("get", "delete")

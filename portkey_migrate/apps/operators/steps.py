@@ -20,6 +20,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Step, WithoutChange
+from portkey_migrate.core.titles import CREATES_OBJECTS
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import object_if_served
 from portkey_migrate.inspection.objects import writers
@@ -70,6 +71,7 @@ class GiveToOwner(_Patch):
 
     kind = "give-to-owner"
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}/{owner}@{turn}"
+    title = CREATES_OBJECTS
     owner: str
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -101,6 +103,7 @@ class CarryStatus(_OfStatus):
     """Gives a custom resource the `status` of its original, without the operator's progress."""
 
     kind = "carry-status"
+    title = CREATES_OBJECTS
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), ("get", self.key.ref("source"))]
@@ -134,6 +137,7 @@ class AwaitOperators(WithoutChange):
 
     kind = "await-operators"
     name_format = "{kind}:target@{turn}"
+    title = CREATES_OBJECTS
     verbs = ()
     turn: str
 

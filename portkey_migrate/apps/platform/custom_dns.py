@@ -12,6 +12,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_a
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, warn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.core.titles import COPIES_SETTINGS
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.platform.fates import CUSTOM_DNS
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -86,6 +87,7 @@ class AddCustomDns(Step):
 
     kind = "custom-dns"
     name_format = "custom-dns:target"
+    title = COPIES_SETTINGS
 
     def ref(self, context: Context) -> Ref:
         return COREFILE.ref("target")
@@ -112,6 +114,7 @@ class RestartCoreDns(Restart):
     """Replaces the Pods of CoreDNS, so that the next app finds the new Corefile in effect (facts/kubernetes#a-changed-corefile)."""
 
     kind = "restart-coredns"
+    title = COPIES_SETTINGS
     awaited = "CoreDNS to restart"
 
     def ref(self, context: Context) -> Ref:

@@ -16,6 +16,7 @@ from portkey_migrate.core.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.core.titles import Title
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.rendered_charts import RenderedObject
@@ -55,6 +56,7 @@ class RunCommands(Step):
 
     kind = "commands"
     name_format = "run:{task}"
+    title = Title("Run the commands", undo="Run the undo commands")
     retry = Retry.AFTER_ANY_FAILURE
     verbs: ClassVar[tuple[str, ...]] = ()
     task: str = ""
@@ -175,6 +177,7 @@ class SnapshotFiles(RunCommands):
 
     kind = "snapshot-files"
     name_format = "snapshot-files:{task}"
+    title = Title("Take a snapshot of the data")
     on_rollback = OnRollback.STAYS
     retry = Retry.AS_RECORDED  # a snapshot cannot be taken twice under one name
 
@@ -192,6 +195,7 @@ class DownloadChart(Step):
     """Downloads the chart of one command of the plan unless it is there, and renders it. A rollback leaves it in place."""
 
     kind = "download-chart"
+    title = Title("Download the charts")
     on_rollback = OnRollback.NOTHING
     verbs = ()
     timeout = 600.0

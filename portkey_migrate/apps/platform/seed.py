@@ -25,6 +25,7 @@ from portkey_migrate.core.model.operator_state import OperatorState
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, COPY_WHAT_ACTS_OUTSIDE, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
+from portkey_migrate.core.titles import COPIES_SETTINGS, Title
 from portkey_migrate.inspection.assignment.field_managers import managers_of
 from portkey_migrate.inspection.assignment.objects import Object, ObjectIndex, ObjectMeta
 from portkey_migrate.inspection.objects.object_rules import rule_of
@@ -74,6 +75,7 @@ class SeedSecret(StepOnSecret, _CopySelected):
     """Copies a Secret, and refuses if Talos has its own with other values."""
 
     kind = "seed-secret"
+    title = Title("Copy Secrets and ConfigMaps", undo="Delete the copies")
 
     def refuse_own_object(self, original: Object, own: Object, context: Context) -> None:
         refuse_other_values(original, own, context)
@@ -84,6 +86,7 @@ class SeedConfigMap(_CopySelected):
 
     kind = "seed-config-map"
     name_format = "config-map:target/{namespace}/{config_map}"
+    title = Title("Copy Secrets and ConfigMaps", undo="Delete the copies")
     namespace: str
     config_map: str
 
@@ -101,6 +104,7 @@ class SeedObject(OfPlatform, _CopySelected):
 
     kind = "seed-object"
     name_format = "object:target/{object_kind}/{namespace}/{object}"
+    title = COPIES_SETTINGS
     ingress_class: str = ""  # journals have this field, always empty
 
     def fix_for(self, refusal: SendRefused) -> Fixes:

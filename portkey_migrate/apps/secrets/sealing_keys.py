@@ -13,6 +13,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.platform_parts import product_of_image
 from portkey_migrate.inspection.objects.writers import SEALING_KEY
@@ -53,6 +54,7 @@ class ReadSealingKeys(Restart):
     """Restarts Sealed Secrets on the target, if it runs without a key that was copied."""
 
     kind = "read-sealing-keys"
+    title = Title("Copy Secrets and ConfigMaps", undo="Delete the copies")
 
     def ref(self, context: Context) -> Ref:
         return controller_on_talos(context) or _USUAL_CONTROLLER

@@ -14,6 +14,7 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+from portkey_migrate.core.titles import CREATES_OBJECTS
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.objects import writers
 from portkey_migrate.inspection.objects.writers import Values
@@ -45,6 +46,7 @@ class CopySecret(StepOnSecret):
     """Copies one Secret to the target, with its labels and annotations, by which its controller there takes it over."""
 
     kind = "secret"
+    title = CREATES_OBJECTS
     sharing = Sharing.WITH_APPS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
 
@@ -90,6 +92,7 @@ class KeepValues(StepOnSecret):
 
     kind = "keep-values"
     name_format = "{kind}:target/{namespace}/{secret}"
+    title = CREATES_OBJECTS
     on_rollback = OnRollback.NOTHING  # the undo of the copy deletes it
     sharing = Sharing.WITH_CONTROLLERS
     retry = Retry.RENEWED

@@ -30,6 +30,7 @@ from portkey_migrate.core.model import Change, Fields, Member, Ref, Side, value_
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, Details, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.workloads.images import KnownImages, digest, digests_of, has_data, short_reference
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -159,6 +160,7 @@ class PullTag(MakePlaceholder):
 
     kind = "pull-tag"
     name_format = "{kind}:{node}/{tag}"
+    title = Title("Pull its images on K3s")
     timeout = 2 * LONGEST_PULL
     on_rollback = OnRollback.NOTHING
     tag: str

@@ -31,6 +31,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import count
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
 from portkey_migrate.inspection.storage.nfs import share_of
 from portkey_migrate.inspection.workloads.images import KnownImages, image_ids, imported_images
@@ -70,6 +71,11 @@ class MakePlaceholder(_OfPlaceholder):
 
     kind = "placeholder"
     retry = Retry.AND_OUTWAIT
+
+    @property
+    def title(self) -> Title:
+        """The second turn is like a check, and takes no line of a cutover."""
+        return Title() if self.turn == "again" else Title("Create placeholders on Talos")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return {MADE_BY_FIELD: context.key}
@@ -149,6 +155,7 @@ class PullImages(MakePlaceholder):
     """Waits for a placeholder on K3s, whose nodes may have deleted the unused images. Only a failed pull stops a rollback, while Talos serves."""
 
     kind = "pull-images"
+    title = Title("Pull its images on K3s")
     timeout = 2 * LONGEST_PULL
     on_rollback = OnRollback.NOTHING
     batch = kind

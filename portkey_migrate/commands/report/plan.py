@@ -236,7 +236,7 @@ def activities(view: Any, switchover: Rule) -> Table:
     for line, item in zip(view.lines, view.items, strict=True):
         if line.switchover and switchover not in rows:
             rows.append(switchover)
-        if not (title := "Ask you" if isinstance(item, (Confirm, Question)) else activity_of(item).title):
+        if not (title := "Ask you" if isinstance(item, (Confirm, Question)) else activity_of(item).text):
             continue
         row = rows[-1] if rows else None
         if not isinstance(row, _Row) or (row.state, row.title) != (line.transition, title):
@@ -249,4 +249,4 @@ def activities(view: Any, switchover: Rule) -> Table:
 def _undo(item: Item) -> str:
     if not isinstance(item, Step):
         return "-"
-    return _WITHOUT_UNDO.get(item.on_rollback) or activity_of(Undo(item)).title or "in the rollback"
+    return _WITHOUT_UNDO.get(item.on_rollback) or activity_of(Undo(item)).text or "in the rollback"

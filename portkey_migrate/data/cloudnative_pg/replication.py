@@ -14,6 +14,7 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, O
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, ok
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.cloudnative_pg.room import trial_pod
 from portkey_migrate.data.cloudnative_pg.system import ADMISSION, DONE, PROMOTION, RELEASE, REPLICA, SHUTDOWN, ref_of
 from portkey_migrate.inspection.storage import postgres
@@ -89,6 +90,7 @@ class Follow(OfCluster):
     """Empties the stopped cluster of a side, and lets it follow the running one. A replica that is not promoted harms nothing, so it has no undo."""
 
     kind = "follow"
+    title = Title("Replicate the database")
     action: ClassVar[str] = REPLICA
     timeout = 24 * 3600.0
     send_timeout = 300.0
@@ -125,6 +127,7 @@ class StopWrites(OfCluster):
     """Shuts PostgreSQL down, and proves that the replica on the other side has every transaction."""
 
     kind = "stop-writes"
+    title = Title("Stop on {side}")
     timeout = 300.0
     on_rollback = OnRollback.UNDO_ANY_VALUE
 
@@ -154,6 +157,7 @@ class EndInstances(OfCluster):
     """Deletes the Pods of a cluster behind a closed fence. The operator would do it only for a healthy cluster."""
 
     kind = "end-instances"
+    title = Title("Stop on {side}")
     action: ClassVar[str] = SHUTDOWN
     needs_target = True  # a rollback has it only for Talos
 
@@ -165,6 +169,7 @@ class Promote(OfCluster):
     """Gives a replica its own settings back. Its Pod is replaced by one that takes writes."""
 
     kind = "promote"
+    title = Title("Start on {side}")
     action: ClassVar[str] = PROMOTION
     refuses_clients: bool = False  # until `AdmitClients`
 

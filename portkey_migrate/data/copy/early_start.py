@@ -4,6 +4,7 @@ from portkey_migrate.apps.pods.attachments import place_on_talos
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.copy.copies import HELPERS, IDLE_PODS_OF
 from portkey_migrate.data.copy.steps import CopyVolume
 
@@ -16,6 +17,7 @@ class StartCopy(CopyVolume):
 
     kind = "start-copy"
     name_format = "start-copy:{sender}/{label}"
+    title = Title()
 
     def ref(self, context: Context) -> Ref:
         return self._pass.removal(HELPERS).ref

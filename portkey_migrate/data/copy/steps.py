@@ -26,6 +26,7 @@ from portkey_migrate.core.model.results import (
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import duration
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.copy.copies import (
     AGAIN,
     COPY_ANYWAY,
@@ -61,6 +62,13 @@ _REQUESTS = {LAST: {"pass": "last", "seal": True}}
 _LONGEST_PAUSE = 2.0  # seconds between two looks at the progress
 _FIRST_REMINDER = 0.7  # seconds; a request usually arrives in 0.2
 _USUAL_START = 10.0  # seconds until a receiver listens, and its node port leads to it
+#: The short pass `timed` belongs to the one before it.
+_TITLES = {
+    "first": Title("Copy the volumes", quotes=True),
+    "again": Title("Copy the changes so far", quotes=True, only_the_end=True),
+    LAST: Title("Copy the last changes", quotes=True, only_the_end=True),
+    "restore": Title("Restore the K3s files", quotes=True, only_the_end=True),
+}
 _IDLE = 3600  # seconds for which a sender waits for the next pass, if it keeps its volume from being attached to another node
 
 
@@ -102,6 +110,10 @@ class CopyVolume(OfPass):
     retry = Retry.RENEWED
     overwrites: bool = False  # of a copy back: the operator does without the files and blocks that it replaces
     keeps_in_volume: bool = False  # of a copy back: the operator has agreed that the app sees them
+
+    @property
+    def title(self) -> Title:
+        return _TITLES.get(self.copy, Title())
 
     @property
     def effect(self) -> str:

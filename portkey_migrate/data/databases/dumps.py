@@ -12,6 +12,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_a
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.databases.servers import DUMP, SYSTEM, TRIAL, TRIAL_TIMEOUT, place_of
 
 _FOLDER = "/portkey-migrate-trial"
@@ -22,6 +23,7 @@ class DumpDatabase(Step):
 
     kind = "dump-database"
     name_format = "dump:source/{member}/{container}"
+    title = Title("Back up on K3s", quotes=True)
     on_rollback = OnRollback.STAYS
     verbs: ClassVar[tuple[str, ...]] = ()
     timeout = 3600.0
@@ -52,6 +54,7 @@ class TryDump(DumpDatabase):
 
     kind = "try-dump"
     name_format = "try-dump:source/{member}/{container}"
+    title = Title("Back up on K3s")
     timeout = TRIAL_TIMEOUT
     on_rollback = OnRollback.REMOVE_HELPER
 

@@ -15,6 +15,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.versions import minor
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.core.titles import CREATES_OBJECTS, Title
 from portkey_migrate.data.disks.discovery import loss_of_owner, read_location
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.nodes.placement import Place
@@ -48,6 +49,7 @@ class LinkTopFolder(_DiskStep):
     """Creates `LINK_TO_TOP` on the disk."""
 
     kind = "link-top-folder"
+    title = CREATES_OBJECTS
     sharing = Sharing.WITH_APPS_AND_CONTROLLERS
     on_rollback = OnRollback.UNDO
 
@@ -59,6 +61,7 @@ class UnmountOnK3s(_DiskStep):
     """Unmounts the disk. Linux refuses that while a program of the machine uses it."""
 
     kind = "unmount-on-k3s"
+    title = Title("Unmount the data disk")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"mounted": False}
@@ -68,6 +71,7 @@ class MountOnK3s(_DiskStep):
     """Mounts the disk where it was, and gives its top folder the owner and the mode that Talos has reset."""
 
     kind = "mount-on-k3s"
+    title = Title("Mount the data disk")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"mounted": True, "top": self.disk.top}
@@ -83,6 +87,7 @@ class MountOnTalos(_DiskStep):
     """Adds the disk to the configuration of its new machine, which mounts it as soon as it is connected."""
 
     kind = "mount-on-talos"
+    title = Title("Mount the data disk")
 
     def ref(self, context: Context) -> Ref:
         return _on_talos(self.disk)
@@ -95,6 +100,7 @@ class UnmountOnTalos(MountOnTalos):
     """Removes the disk from that configuration, and waits until it is unmounted."""
 
     kind = "unmount-on-talos"
+    title = Title("Unmount the data disk")
 
     def desired(self, observed: Observation, context: Context) -> None:
         return None

@@ -15,6 +15,7 @@ from portkey_migrate.core.model.results import CheckResult, Details, block, not_
 from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import count
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, RESTORE, TRIAL, Job, exports_of
 from portkey_migrate.data.exports.restore_nodes import place_of_restore
 from portkey_migrate.systems.k3s import object_file
@@ -84,6 +85,7 @@ class BackUpVolume(_Job):
     """Saves the files of a volume. restic sends only what the repository does not have yet."""
 
     kind = "back-up-volume"
+    title = Title("Export the volumes", quotes=True)
     what: ClassVar[str] = BACKUP
 
     def sent_only(self, context: Context) -> Fields:
@@ -120,6 +122,7 @@ class TryRestore(_Job):
     """Restores the backup to a volume beside the original, and reads it again to compare it. The next time only changes are restored."""
 
     kind = "try-restore"
+    title = Title("Export the volumes")
     what: ClassVar[str] = TRIAL
 
     def sent_only(self, context: Context) -> Fields:
@@ -138,6 +141,7 @@ class RestoreVolume(TryRestore):
 
     kind = "restore-volume"
     name_format = "{kind}:{namespace}/{claim}"
+    title = Title("Restore the volumes", quotes=True)
     effect = "copies:target"
     what: ClassVar[str] = RESTORE
     copy: str = LAST
@@ -174,6 +178,7 @@ class ExportObjects(Step):
 
     kind = "export-objects"
     name_format = "{kind}"
+    title = Title("Export the K3s objects", quotes=True)
     #: The export stays.
     on_rollback = OnRollback.NOTHING
     verbs = ()
@@ -195,6 +200,7 @@ class ExportObjectsToFile(ExportObjects):
     """Saves them in an encrypted file, before the last server of a rolling migration stops. It has no repository for exports."""
 
     kind = "export-objects-to-file"
+    title = Title("Export the K3s objects")
 
     def ref(self, context: Context) -> Ref:
         return Ref(object_file.SYSTEM, OBJECTS, "", object_file.FILE)

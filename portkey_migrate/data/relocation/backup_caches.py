@@ -4,6 +4,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.relocation.discovery import local_volume, relocation_of
 from portkey_migrate.data.relocation.folders import OfRelocation
 from portkey_migrate.data.volumes.claims import CLAIM
@@ -14,6 +15,7 @@ class DropBackupCache(OfRelocation):
 
     kind = "drop-backup-cache"
     name_format = "{kind}:{namespace}/{source}"
+    title = Title("Renew the backup cache")
     on_rollback = OnRollback.NOTHING
     namespace: str
     source: str  # the name of the ReplicationSource

@@ -11,6 +11,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.relocation.folders import VOLUME, Folder, path_on_node
 from portkey_migrate.data.volumes.claims import POLICY
 from portkey_migrate.inspection.assignment.objects import Object
@@ -25,6 +26,7 @@ class RemoveOwnObject(RemoveTemporary):
 
     kind = "remove-relocation-object"
     name_format = "{kind}:{object_kind}/{namespace}/{object_name}"
+    title = Title("Remove the helpers")
     timeout = 2 * _TO_BE_REMOVED
     side: Side
     made_by: str  # the name of the step
@@ -108,6 +110,7 @@ class RemoveFolder(_OfOwnVolume):
     kind = "remove-folder"
     batch = kind
     name_format = "{kind}:{volume_of_app}"
+    title = Title("Remove unused directories")
     verbs = ("get", "patch")
     timeout = 2 * _TO_BE_REMOVED
     keeps: str = ""  # what the directory has, if it is only to be named

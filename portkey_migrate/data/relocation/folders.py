@@ -14,6 +14,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, e
 from portkey_migrate.core.model.relocation import FOLDER_CLAIM, LocalVolume, Relocation
 from portkey_migrate.core.model.results import CheckResult, not_yet
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.relocation.discovery import relocation_of
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY
 from portkey_migrate.inspection.assignment.objects import Object
@@ -127,6 +128,7 @@ class MakeOwnNamespace(Step):
 
     kind = "relocation-namespace"
     name_format = "{kind}:{side}/{namespace}"
+    title = Title("Prepare the directories", undo="Remove the helpers")
     verbs = ("get", "create")
     side: Side
     namespace: str
@@ -149,6 +151,8 @@ class MakeOwnNamespace(Step):
 
 class _MakeForFolder(OfFolder):
     """Creates an object of ours through which a copy reaches a folder."""
+
+    title = Title("Prepare the directories", undo="Remove the helpers")
 
     verbs = ("create",)
 

@@ -14,6 +14,7 @@ from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Change, Fields, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.text import listed
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.relocation.discovery import machines_of_workload, relocation_of
 from portkey_migrate.inspection.nodes.on_talos import HOSTNAME
 from portkey_migrate.inspection.workloads.images import digests_of
@@ -24,6 +25,7 @@ class TryOnDestination(MakePlaceholder):
     """Creates the placeholder of one workload on a destination, and waits until that has its images. `replica` counts the destinations."""
 
     kind = "placeholder-on-destination"
+    title = Title("Test the other node")
     timeout = LONGEST_PULL
 
     def _workload(self) -> Ref:

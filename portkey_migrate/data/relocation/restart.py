@@ -16,6 +16,7 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Obs
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Retry
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.relocation.discovery import relocation_of, users_of
 from portkey_migrate.data.relocation.folders import OfRelocation
 from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain, has_no_node, log_excerpts
@@ -66,6 +67,7 @@ class EndUsers(OfRelocation):
     kind = "end-claim-users"
     batch = kind
     name_format = "{kind}:{namespace}"
+    title = Title("Stop the app")
     timeout = 300.0
     effect = "stops:machine"
     retry = Retry.IN_PARTS

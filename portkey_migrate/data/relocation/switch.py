@@ -10,6 +10,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Retry
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.relocation.folders import OF_PROVISIONER, Folder, OfFolder
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY
 from portkey_migrate.systems.kube import volume_place
@@ -19,6 +20,7 @@ class SwitchVolume(OfFolder):
     """Replaces the app's PersistentVolume by an equal one for this folder. The provisioner later deletes the folder that the volume names."""
 
     kind = "switch-volume"
+    title = Title("Switch the volumes")
     batch = kind
     required_checks = ("claims-keep-their-volumes",)  # the provisioner deletes the folder of a volume whose claim is gone
     retry = Retry.IN_PARTS
@@ -66,6 +68,7 @@ class BindAgain(OfFolder):
     """Annotates a claim that has lost its volume for a moment. The binder would see it only in its next round, up to 15 s later."""
 
     kind = "bind-again"
+    title = Title("Switch the volumes")
     batch = kind
     on_rollback = OnRollback.NOTHING
 

@@ -11,6 +11,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.nodes.node_liveness import node_was_silent, writer_addresses
 from portkey_migrate.systems.ceph import NOBODY
 
@@ -20,6 +21,7 @@ class RestorePoint(Step):
 
     kind = "restore-point"
     name_format = "restore-point-{tag}:ceph/{image}"
+    title = Title("Take a snapshot of the data")
     on_rollback = OnRollback.NOTHING
     verbs = ()
     effect = "keeps-snapshot:source"

@@ -20,6 +20,7 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Re
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
+from portkey_migrate.core.titles import CREATES_OBJECTS
 from portkey_migrate.inspection.nodes.node_liveness import claims_of, nodes_of
 from portkey_migrate.inspection.objects.metadata import carried_metadata
 from portkey_migrate.inspection.platform.provided import task_for_class
@@ -47,6 +48,7 @@ class Retain(Step):
 
     kind = "retain"
     name_format = "retain:source/{claim}"
+    title = CREATES_OBJECTS
     sharing = Sharing.WITH_APPS
     claim: str  # its `Volume.label`
 
@@ -63,6 +65,8 @@ class Retain(Step):
 
 class ReservedVolume(Step):
     """Creates a retained PersistentVolume for one claim, and waits until that can bind."""
+
+    title = CREATES_OBJECTS
 
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
 
@@ -114,6 +118,7 @@ class MakeClaim(Step):
 
     kind = "claim"
     name_format = "claim:target/{claim}"
+    title = CREATES_OBJECTS
     sharing = Sharing.WITH_APPS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     claim: str  # its `Volume.label`

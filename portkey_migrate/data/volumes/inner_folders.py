@@ -15,6 +15,7 @@ from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, OF_A_HELPER, helpe
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.copy.copy_pods import running
 from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
 
@@ -34,6 +35,7 @@ class LookForLinks(Step):
 
     kind = "look-for-links"
     name_format = "{kind}:source/{namespace}/{claim}"
+    title = Title("Check its directories on K3s")
     verbs = ("get", "create", "delete")
     timeout = 300.0  # the node may have to pull the image
     namespace: str
@@ -77,6 +79,7 @@ class EndLookForLinks(Step):
 
     kind = "end-look-for-links"
     name_format = LookForLinks.name_format
+    title = Title("Check its directories on K3s")
     verbs = ("get", "delete")
     on_rollback = OnRollback.NOTHING
     namespace: str

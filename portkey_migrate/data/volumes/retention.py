@@ -8,6 +8,7 @@ from portkey_migrate.core.cluster.workloads import is_owned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY
 
 OWN_POLICY = f"metadata.annotations.{escape_key('portkey-migrate.io/reclaim-policy')}"
@@ -91,6 +92,7 @@ class RestorePolicy(Step):
 
     kind = "restore-reclaim-policy"
     name_format = "{kind}:target/{volume}"
+    title = Title("Restore the reclaim policies")
     on_rollback = OnRollback.NOTHING
     volume: str
 

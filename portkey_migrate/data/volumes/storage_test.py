@@ -19,6 +19,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -79,6 +80,7 @@ class MakeTestObject(Step):
 
     kind = "storage-test"
     name_format = "storage-test:{object}"
+    title = Title("Test the storage", undo="Remove the test")
     timeout = 300.0  # a node may have to pull the image
     verbs = ("get", "create", "delete")
     object: str

@@ -19,6 +19,7 @@ from portkey_migrate.core.model.boards import needs_overlay
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, worst_of
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.network.kube_vip import kube_vip_addresses
 from portkey_migrate.inspection.nodes.k3s_servers import is_being_removed, is_removed, machine_of, ready_servers, service_of
 from portkey_migrate.machines.own_node import own_machine, own_node
@@ -79,6 +80,7 @@ class StopK3s(_Service):
     """Stops K3s cleanly. Its containers go on until the machine is off."""
 
     kind = "stop-k3s"
+    title = Title("Stop K3s")
     changes: ClassVar[Fields] = {"active": False}
 
 
@@ -86,6 +88,7 @@ class StartK3s(_Service):
     """Starts K3s. Part of a rollback, after which K3s does not start by itself."""
 
     kind = "start-k3s"
+    title = Title("Start K3s")
     changes: ClassVar[Fields] = {"active": True}
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
@@ -115,6 +118,7 @@ class JoinThrough(HostStep):
 
     kind = "join-through"
     name_format = "join-through:{node}"
+    title = Title("Start K3s")
     #: The old database belongs to a member that etcd has removed. It stays on the disk under its new name.
     on_rollback = OnRollback.NOTHING
     timeout = 300.0
@@ -168,6 +172,7 @@ class K3sEtcdSnapshot(HostStep):
 
     kind = "k3s-etcd-snapshot"
     name_format = "{kind}"
+    title = Title("Save a snapshot of etcd")
     #: A snapshot is kept.
     on_rollback = OnRollback.NOTHING
     timeout = 300.0
@@ -197,6 +202,7 @@ class CopyK3sEtcdSnapshot(K3sEtcdSnapshot):
     """Copies the snapshot and K3s' server token to the operator's machine, and compares size and SHA-256."""
 
     kind = "copy-k3s-etcd-snapshot"
+    title = Title("Save a snapshot of etcd", quotes=True)
     timeout = 1200.0
     object_kind: ClassVar[str] = "SnapshotCopy"
 

@@ -9,6 +9,7 @@ from portkey_migrate.core.items import Recipe, undo
 from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.nodes.k3s_servers import machine_of
 from portkey_migrate.machines.k3s.hosts import HostStep
 
@@ -18,6 +19,7 @@ class LockKured(Step):
 
     kind = "lock-kured"
     name_format = "{kind}"
+    title = Title("Stop automatic reboots", undo="Allow automatic reboots")
 
     def ref(self, context: Context) -> Ref:
         found = next((one["metadata"] for one in context.list("source", "DaemonSet") if is_kured(one)), {"namespace": "kube-system", "name": "kured"})
@@ -34,6 +36,7 @@ class StopUpdates(HostStep):
 
     kind = "stop-updates"
     name_format = "{kind}:{node}/{timer}"
+    title = Title("Stop automatic reboots", undo="Allow automatic reboots")
     node: str
     timer: str = UPDATE_TIMERS[0]
 

@@ -7,6 +7,7 @@ from portkey_migrate.core.model import Change, Ref, value_at
 from portkey_migrate.core.model.answers import CLOSED
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
 from portkey_migrate.core.model.talos_settings import taken_over_address
+from portkey_migrate.core.titles import Title
 from portkey_migrate.machines.talos.discovery import control_plane_addresses, running_control_planes
 from portkey_migrate.machines.talos.steps import TalosStep
 from portkey_migrate.systems.kube import kube_of
@@ -19,6 +20,7 @@ class TakeOverK3sAddress(TalosStep):
 
     kind = "take-over-k3s-address"
     name_format = "{kind}:{machine}"
+    title = Title("Take over the K3s VIP")
     timeout = 300.0
     required_checks = ("k3s-address-is-free",)
     machine: str  # its own address

@@ -10,6 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, NodeInventory, Observation, Ref
 from portkey_migrate.core.steps import Step
+from portkey_migrate.core.titles import PREPARES_THE_VM
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk, VmStep, new_volume
 from portkey_migrate.systems.proxmox.vm_configuration import EFI_DISK
 
@@ -18,6 +19,7 @@ class DetachEfiDisk(VmStep):
     """Detaches the EFI disk of K3s. Proxmox keeps it as `unusedN`, and the undo attaches it again."""
 
     kind = "detach-efi-disk"
+    title = PREPARES_THE_VM
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if not _has_that_of_k3s(observed, context):
@@ -29,6 +31,7 @@ class AttachNewEfiDisk(VmStep):
     """Creates the EFI disk for Talos. The undo destroys it."""
 
     kind = "attach-new-efi-disk"
+    title = PREPARES_THE_VM
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """An EFI disk has no serial number. If somebody has attached that of K3s again, the undo must not take it for the new one."""

@@ -7,6 +7,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_a
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.nodes.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.machines.proxmox.steps import SYSTEM, PowerOff, PowerOn, VmStep
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
@@ -19,6 +20,7 @@ class StopVm(PowerOff):
     """Shuts a VM down, and cuts its power if that takes too long: its system may be the reason for the restore."""
 
     kind = "stop-vm"
+    title = Title("Stop the VMs")
     outcome = "is off"
     on_rollback = OnRollback.NOTHING
 
@@ -30,6 +32,7 @@ class RestoreVm(VmStep):
     """Gives a VM the disks and the configuration of a snapshot. The VM stays off, so a repetition after a crash changes nothing."""
 
     kind = "restore-vm"
+    title = Title("Restore the VMs")
     on_rollback = OnRollback.NOTHING
     timeout = 1800.0
     snapshot: str
@@ -53,6 +56,7 @@ class StartRestoredVm(PowerOn):
     """Starts a restored VM. The next one starts only if these servers have elected a leader, or are too few (facts/etcd#restored-members)."""
 
     kind = "start-restored-vm"
+    title = Title("Start the VMs")
     outcome = "runs"
     timeout = 1200.0
     may_have_quorum: bool = False  # it is not the first one

@@ -18,6 +18,7 @@ from portkey_migrate.core.model.shown_details import OldestSnapshot
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.core.titles import Title
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
 
 SYSTEM, KIND = "proxmox", "Snapshot"
@@ -30,6 +31,7 @@ class VmSnapshot(Step):
 
     kind = "vm-snapshot"
     name_format = "snapshot:{vm}"
+    title = Title("Take snapshots of the VMs", undo="Delete the new snapshots")
     timeout = 600.0  # a snapshot takes 5-60 s, and it may have to wait for a lock
     verbs = ("create", "delete")
     vm: int = 0
@@ -57,6 +59,7 @@ class DropOldSnapshot(Step):
 
     kind = "vm-snapshot-drop"
     name_format = "drop-old-snapshot:{vm}"
+    title = Title("Delete older snapshots")
     #: A deleted snapshot cannot be restored.
     on_rollback = OnRollback.NOTHING
     timeout = 600.0

@@ -16,6 +16,7 @@ from portkey_migrate.core.model import Change, Fields, MachineSettings, Node, No
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.core.titles import PREPARES_THE_VM, Title
 from portkey_migrate.machines.own_node import own_machine
 from portkey_migrate.machines.talos.discovery import prefixed_address
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
@@ -70,6 +71,7 @@ class PowerOff(VmStep):
     """Shuts a VM with K3s down. `migrate` never cuts its power."""
 
     kind = "power-off"
+    title = Title("Shut the VM down", undo="Start the VM")
     timeout = 360.0  # more than the time for which Proxmox waits
     object_kind: ClassVar[str] = "VM"
 
@@ -82,6 +84,7 @@ class PowerOn(VmStep):
     """Starts a VM. Its undo cuts the power if the VM does not shut down: it may have found nothing to boot."""
 
     kind = "power-on"
+    title = Title("Start the VM", undo="Shut the VM down")
     timeout = 360.0  # its undo shuts the VM down
     object_kind: ClassVar[str] = "VM"
 
@@ -100,6 +103,7 @@ class DetachDisk(VmStep):
     """Detaches the disk with K3s. Proxmox keeps it as `unusedN`, and its undo attaches it again with all options."""
 
     kind = "detach-disk"
+    title = Title("Detach and keep the K3s disk", undo="Attach the K3s disk")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         config, machine = _config(observed, self.vm), own_machine(context)
@@ -121,6 +125,7 @@ class AttachNewDisk(VmStep):
     """
 
     kind = "attach-new-disk"
+    title = PREPARES_THE_VM
     timeout = 600.0
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -161,6 +166,7 @@ class DeleteK3sDisk(Step):
 
     kind = "delete-k3s-disk"
     name_format = "{kind}:{node}"
+    title = Title("Destroy the K3s disks")
     #: A destroyed disk cannot be restored.
     on_rollback = OnRollback.IMPOSSIBLE
     timeout = 180.0
@@ -205,6 +211,7 @@ class InsertIso(_ChangeMedium):
     """Inserts the Talos ISO into the CD drive, or into a new one."""
 
     kind = "insert-iso"
+    title = PREPARES_THE_VM
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         config = _config(observed, self.vm)
@@ -229,6 +236,7 @@ class AddCloudInitDrive(VmStep):
     """Adds a cloud-init drive, from which the Talos ISO reads its network. Does nothing if the VM has one."""
 
     kind = "add-cloudinit-drive"
+    title = PREPARES_THE_VM
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {f"drives.{self._drive(_config(observed, self.vm))}.cloudinit": True}
@@ -246,6 +254,7 @@ class ConfigureForTalos(VmStep):
     """Sets the boot order, the network and the hardware that Talos needs. The disk comes first: while it is empty, the VM boots from the ISO."""
 
     kind = "configure-for-talos"
+    title = PREPARES_THE_VM
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         config = _config(observed, self.vm)
@@ -259,6 +268,7 @@ class CreateVm(VmStep):
     """Creates the VM of a new node, with a disk and the Talos ISO. It is off."""
 
     kind = "create-vm"
+    title = Title("Create the VM", undo="Delete the VM")
     timeout = 600.0
     verbs = ("create", "delete")
     object_kind: ClassVar[str] = "VM"

@@ -15,6 +15,7 @@ from portkey_migrate.core.model import App, Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.steps import Sharing, Step
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.core.titles import Title
 from portkey_migrate.systems.proxmox import proxmox_of, usb_devices
 
 
@@ -51,6 +52,7 @@ class MapUsbDevice(_OfUsbDevice):
     """Gives the VM of a node a USB device by the name of its resource mapping."""
 
     kind = "map-usb-device"
+    title = Title("Map the USB device", undo="Release the USB device")
 
     def ref(self, context: Context) -> Ref:
         return self._on_its_node(context)
@@ -70,6 +72,7 @@ class UnmapUsbDevice(_OfUsbDevice):
     """Removes the mapping from the other VM of the plan that has it. A device that is passed by its ID or its port can stay: that VM starts."""
 
     kind = "unmap-usb-device"
+    title = Title("Release the USB device", undo="Map the USB device")
 
     def ref(self, context: Context) -> Ref:
         own = self._on_its_node(context)

@@ -7,6 +7,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.model.stored_values import decode
+from portkey_migrate.core.titles import Title
 from portkey_migrate.machines.talos.discovery import address_of, hardware_of, sent_configuration
 from portkey_migrate.machines.talos.steps import ApplyConfig, TalosStep, planned_node
 from portkey_migrate.systems.talos.api import CONFIGURATION, talos_of
@@ -43,6 +44,7 @@ class CorrectConfig(TalosStep):
 
     kind = "talos-config-corrected"
     name_format = ApplyConfig.name_format  # so the newest change of that name is what the machine has
+    title = Title("Correct the configuration")
     verbs: ClassVar[tuple[str, ...]] = ("patch",)
     timeout = 300.0
     node: str

@@ -19,6 +19,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_word
+from portkey_migrate.core.titles import Title
 from portkey_migrate.machines.talos import boards
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
@@ -89,6 +90,7 @@ class ApplyConfig(TalosStep):
 
     kind = "talos-config"
     name_format = "apply-config:{node}"
+    title = Title("Install Talos")
     verbs: ClassVar[tuple[str, ...]] = ("patch",)
     timeout = 1800.0  # the machine downloads the installer image, and may not answer until it has restarted
     required_checks = _BEFORE_AN_INSTALLATION
@@ -188,6 +190,7 @@ class Bootstrap(TalosStep):
 
     kind = "talos-bootstrap"
     name_format = "bootstrap-etcd"
+    title = Title("Create the new cluster")
     timeout = 600.0  # a machine that has just started refuses it for some seconds, and then downloads the image of etcd
     required_checks = ("talos-is-not-bootstrapped",)
 
@@ -220,6 +223,7 @@ class FetchKubeconfig(TalosStep):
 
     kind = "talos-kubeconfig"
     name_format = "fetch-kubeconfig"
+    title = Title("Write the kubeconfig", undo="Delete the kubeconfig")
     on_rollback = OnRollback.UNDO
 
     def ref(self, context: Context) -> Ref:
@@ -266,6 +270,7 @@ class LeaveEtcd(TalosStep):
 
     kind = "talos-leave-etcd"
     name_format = "leave-etcd:{node}"
+    title = Title("Remove it from Talos' etcd")
     verbs = ("delete",)
     timeout = 600.0
     node: str = ""
@@ -311,6 +316,7 @@ class TalosEtcdSnapshot(TalosStep):
 
     kind = "talos-etcd-snapshot"
     name_format = "talos-etcd-snapshot"
+    title = Title("Save a snapshot of etcd", quotes=True)
     timeout = 900.0
 
     def ref(self, context: Context) -> Ref:

@@ -22,6 +22,7 @@ from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
 from portkey_migrate.inspection.workloads.images import digest, digests_of, has_data, image_ids
 from portkey_migrate.moves.evening.image_sources import is_from_disk, lost_images, save_image, specs_of
@@ -31,6 +32,7 @@ class AskRegistries(MakePlaceholder):
     """Creates a placeholder that always pulls. It has no volume, port or device, so it fits beside the app."""
 
     kind = "ask-registries"
+    title = Title("Query the image registries")
 
     def _member(self, context: Context) -> Member:
         place = (self.workload, self.namespace, self.member)

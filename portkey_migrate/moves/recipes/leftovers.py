@@ -12,6 +12,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.copy.copy_pods import deletion_of_kept, running
 from portkey_migrate.inspection.workloads.pod_problems import why_it_waits
 from portkey_migrate.systems.kube import kube_of
@@ -77,6 +78,7 @@ class DiscardKeptFiles(Step):
 
     kind = "discard-kept-files"
     name_format = "{kind}:{namespace}/{claim}"
+    title = Title("Delete the kept files")
     on_rollback = OnRollback.NOTHING
     verbs = ("get", "create", "delete")
     timeout = _DISCARD_SECONDS + 60.0
@@ -117,6 +119,7 @@ class DropRestorePoint(Step):
 
     kind = "drop-restore-point"
     name_format = "{kind}:ceph/{snapshot}"
+    title = Title("Delete the RBD snapshots")
     on_rollback = OnRollback.NOTHING
     verbs = ()
     timeout = 600.0

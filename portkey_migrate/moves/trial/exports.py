@@ -10,6 +10,7 @@ from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, EXPORT_IMAGE, help
 from portkey_migrate.core.model import Change, Fields
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.sizes import mebibytes
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job, left_by
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, Export, TryRestore, snapshot_of
 from portkey_migrate.moves.trial.pods import probe_container
@@ -25,6 +26,7 @@ class MeasureRoom(TrialStep):
     """Measures the disk of a new claim before it is filled. local-path does not limit a volume, and the live apps have the same disk."""
 
     kind = "trial-room"
+    title = Title("Restore the volumes")
     timeout = 2 * LONGEST_PULL  # `while_silent` ends it
     namespace: str  # of the app's claim
     claim: str
@@ -57,6 +59,7 @@ class RestoreForTrial(TryRestore):
 
     kind = "trial-restore"
     name_format = "{kind}:{namespace}/{claim}"
+    title = Title("Restore the volumes")
     trial: str = ""  # its namespace
     place: Fields = field(default_factory=dict)
 

@@ -20,6 +20,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, TrialResult, tried_app
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import duration, listed, shell_word
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.references import settings_of
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.nodes.node_liveness import claims_of
@@ -63,6 +64,7 @@ class MakeTrialNamespace(Step):
 
     kind = "trial-namespace"
     name_format = "namespace:{trial}"
+    title = Title("Create the trial", undo="Remove the trial")
     verbs = ("get", "create", "delete")
     timeout = 2 * PATIENCE
     trial: str
@@ -157,6 +159,7 @@ class MakeTrialObject(TrialStep):
     """Creates a Service, a claim or the policy for the copies."""
 
     kind = "trial-object"
+    title = Title("Create the trial", undo="Remove the trial")
     spec: Fields
 
     def sent_only(self, context: Context) -> Fields:
@@ -168,6 +171,7 @@ class CopyIntoTrial(TrialStep):
 
     kind = "trial-setting"
     name_format = "{kind}:{object_kind}/{object}"
+    title = Title("Create the trial", undo="Remove the trial")
     namespace: str
 
     def sent_only(self, context: Context) -> Fields:
@@ -228,6 +232,7 @@ class StartProver(TrialStep):
     """Starts the probe before there is a policy. An address that it never reaches would prove nothing later."""
 
     kind = "trial-prover"
+    title = Title("Isolate the trial")
     timeout = 2 * LONGEST_PULL  # `while_silent` ends it
     isolation: Isolation
 
@@ -249,6 +254,7 @@ class CutOff(TrialStep):
     """Creates the NetworkPolicy, and waits until the probe reaches only DNS."""
 
     kind = "trial-policy"
+    title = Title("Isolate the trial")
     timeout = 2 * PATIENCE
     isolation: Isolation
 
@@ -291,6 +297,7 @@ class StartTrialPod(TrialStep):
     """Creates a Pod of the app. In it, a name such as `db.wiki.svc` leads to the Service of the trial, and not to the real one."""
 
     kind = "trial-pod"
+    title = Title("Start and watch the app")
     labels: Mapping[str, str]
     spec: Fields
     isolation: Isolation
@@ -328,6 +335,7 @@ class JudgeTrial(TrialStep):
 
     kind = "trial-verdict"
     name_format = JUDGING_STEP
+    title = Title("Start and watch the app")
     timeout = 86_400.0  # `patience` ends it
     isolation: Isolation
     pods: tuple[str, ...]

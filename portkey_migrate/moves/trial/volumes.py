@@ -13,6 +13,7 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Re
 from portkey_migrate.core.model.results import CheckResult, Details, ok
 from portkey_migrate.core.sizes import GIB, mebibytes
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.core.titles import Title
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.copy.early_start import StartCopy
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
@@ -126,6 +127,7 @@ class CopyForTrial(CopyVolume):
     """One pass into the throwaway copy of a volume. The app writes meanwhile, so a short second pass follows the first one."""
 
     kind = "trial-copy"
+    title = Title("Copy the volumes")
     trial: str = ""  # its namespace
     limit: int = 0  # bytes
     place: Fields = field(default_factory=dict)  # of the receiver
@@ -168,6 +170,7 @@ class StartTrialCopy(StartCopy, CopyForTrial):
     """Starts the Pods of a throwaway copy. Those of all volumes start side by side, although their passes take turns."""
 
     kind = "start-trial-copy"
+    title = Title()
 
     def _place_of_receiver(self, context: Context) -> Fields:
         return self.place

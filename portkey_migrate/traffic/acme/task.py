@@ -19,6 +19,7 @@ from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, CopiedOb
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.platform.provided import pending, task_for_product
 from portkey_migrate.inspection.workloads.pod_problems import log_excerpts
 from portkey_migrate.systems.kube import kube_of
@@ -43,6 +44,7 @@ class CopyCertificates(Step):
 
     kind = "traefik-certificates"
     name_format = "{kind}:target/{namespace}/{workload}"
+    title = Title("Copy Traefik's certificates", quotes=True)
     on_rollback = OnRollback.NOTHING
     timeout = 420.0  # the kubelet can wait five minutes before it restarts a container
     send_timeout = 120.0

@@ -24,6 +24,7 @@ from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, CopiedObjects
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.core.titles import SWITCHES_USERS
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import current_address, published_addresses
 from portkey_migrate.inspection.platform.product import chosen_name
@@ -145,6 +146,7 @@ class TakeAddress(_ForIngressAddress, steps.ForAddress):
     """Creates the second Service. It offers only the ports that the address had on K3s, and only to the same clients."""
 
     kind = "take-address"
+    title = SWITCHES_USERS
     required_checks: tuple[str, ...] = _IS_FREE
 
     def ref(self, context: Context) -> Ref:

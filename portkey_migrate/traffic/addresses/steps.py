@@ -19,6 +19,7 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, O
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
+from portkey_migrate.core.titles import SWITCHES_USERS
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.traffic.addresses import pools
@@ -137,6 +138,7 @@ class ReleaseServiceAddress(_OfAddress):
     """Parks a Service on K3s. It asks for its address from then on, so that a rollback gets the same one."""
 
     kind = "release-service-address"
+    title = SWITCHES_USERS
     side: ClassVar[Side] = "source"
 
     def desired(self, observed: Observation, context: Context) -> Fields:

@@ -11,6 +11,7 @@ from portkey_migrate.apps.volsync import NOT_RECONCILED
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Fields, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.network.routes import GATEWAY_API, GATEWAY_ROUTES
 from portkey_migrate.traffic.refresh.steps import Update
 
@@ -23,12 +24,14 @@ class CloseRoute(Update):
     """Takes a route from its controller."""
 
     kind = "close-route"
+    title = Title("Close the route on Talos")
 
 
 class OpenRoute(Update):
     """Gives a closed route back to its controller."""
 
     kind = "open-route"
+    title = Title("Open the route on Talos")
 
 
 def closing(context: Context, routes: Iterable[Ref]) -> list[CloseRoute]:

@@ -14,6 +14,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, of_app
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, Side, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.titles import SWITCHES_USERS, Title
 from portkey_migrate.traffic.earlier_releases import probe_checks
 from portkey_migrate.traffic.earlier_releases.names import CLOSED, PROBE, PROXY, key_path, key_url, nginx_annotation
 from portkey_migrate.traffic.external_dns import EXCLUDE
@@ -152,6 +153,7 @@ class Route(Step):
 
     kind = "route"
     name_format = "route:source/{ingress}"
+    title = SWITCHES_USERS
     effect = "routes:target"
     switchover = True
     namespace: str
@@ -170,6 +172,7 @@ class CloseRoute(Route):
 
     kind = "close"
     name_format = "close:source/{ingress}"
+    title = Title()
     effect = "routes:nobody"
     switchover = False
 

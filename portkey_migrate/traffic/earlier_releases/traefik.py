@@ -10,6 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.titles import SWITCHES_USERS, Title
 from portkey_migrate.inspection.network.routes import OF_TRAEFIK
 from portkey_migrate.traffic.earlier_releases import probe_checks
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import OnSource, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
@@ -87,6 +88,7 @@ class TraefikRoute(Step):
 
     kind = "traefik-route"
     name_format = "{kind}:source/{route_kind}/{route}"
+    title = SWITCHES_USERS
     effect = "routes:target"
     switchover = True
     route_kind: str
@@ -105,6 +107,7 @@ class TraefikCloseRoute(TraefikRoute):
     """Answers users with 503 while a rollback moves the app back to the source. It changes the same fields as `TraefikRoute`."""
 
     kind = "traefik-close"
+    title = Title()
     effect = "routes:nobody"
     switchover = False
 

@@ -5,6 +5,7 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.network.network_policies import rules_of
 from portkey_migrate.inspection.workloads.pod_problems import explain
 from portkey_migrate.traffic.relays.objects import DIGEST_FIELD, own_pods
@@ -18,6 +19,7 @@ class Renew(StandIn):
     """Gives a Secret or a policy the content with which its step would create it now, or deletes a policy that is no longer needed."""
 
     kind = "renew"
+    title = Title("Update the relays")
     sharing = Sharing.NONE
     on_rollback = OnRollback.NOTHING
 
@@ -37,6 +39,7 @@ class Update(Step):
 
     kind = "update"
     name_format = "{kind}:{object.system}/{object.kind}/{object.namespace}/{object.name}"
+    title = Title("Update the relays")
     on_rollback = OnRollback.NOTHING
     object: Ref
     fields: Fields | None

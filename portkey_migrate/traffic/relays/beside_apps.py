@@ -10,6 +10,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.relays.objects import relay_pods
 from portkey_migrate.traffic.relays.steps import ActivateRelay, OfRelay
@@ -50,6 +51,7 @@ class StopRelay(OfRelay):
     """Ends the Pods of a relay on standby, because a node has room for only about a hundred Pods. Its undo starts them again."""
 
     kind = "stop-relay"
+    title = Title("Stop the idle relays", undo="Start the relays")
     object_kind = "ReplicaSet"
     on_rollback = OnRollback.UNDO_UNLESS_CHANGED
 

@@ -9,6 +9,7 @@ from portkey_migrate.core.cluster.names import AUTHORITY, DETOUR, ENTRANCE, MADE
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.network.plugins import may_have_cilium
 from portkey_migrate.inspection.workloads.pod_security import ENFORCE
 from portkey_migrate.systems.kube.clients import KUBECTL
@@ -36,6 +37,7 @@ class MakeOnce(Step):
 
 class _OfEntrance(MakeOnce):
     name_format = "{kind}:{side}"
+    title = Title("Connect the clusters", undo="Disconnect the clusters")
     object_kind: ClassVar[str]
     object_name: ClassVar[str] = ENTRANCE
 

@@ -14,6 +14,7 @@ from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, S
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.steps import Step
+from portkey_migrate.core.titles import STARTS_RELAYS
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.network.network_policies import applies_to, is_other_policy, policies_of, restricts_callers
 from portkey_migrate.inspection.network.plugins import UNSEEN_BY_CILIUM, may_have_cilium
@@ -70,6 +71,7 @@ class MakeRelayPolicy(Policy):
     """Lets a relay reach the other entrance. The relay of a guarded app admits only its own entrance, and whom another policy names."""
 
     kind = "relay-policy"
+    title = STARTS_RELAYS
 
     def is_needed(self, context: Context) -> bool:
         return self.relay.has_policies
@@ -87,6 +89,7 @@ class MakeToPolicy(Policy):
     """Admits the entrance to a guarded workload. For any other it would shut out all callers but the entrance."""
 
     kind = "to-policy"
+    title = STARTS_RELAYS
 
     def sent_only(self, context: Context) -> Fields:
         """With Cilium it admits the entrance to all Pods of a StatefulSet, and only `pm-to` tells them apart."""

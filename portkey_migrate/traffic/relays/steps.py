@@ -20,6 +20,7 @@ from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.model.shown_details import WaitLimit
 from portkey_migrate.core.steps import OnRollback, PodStart, Retry, Step
 from portkey_migrate.core.text import count
+from portkey_migrate.core.titles import STARTS_RELAYS, Title
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 from portkey_migrate.traffic.relays import objects
@@ -67,6 +68,7 @@ class MakeToService(OfRelay, MakeOnce):
     """Creates the Service through which the entrance reaches a workload. It is open on K3s, and closed on Talos."""
 
     kind = "to-service"
+    title = STARTS_RELAYS
 
     def sent_only(self, context: Context) -> Fields:
         return objects.to_service(self.relay, is_open=self.side == "source")
@@ -76,6 +78,7 @@ class MakeRelaySecret(OfRelay, MakeOnce):
     """Creates the certificate and the configuration of a relay."""
 
     kind = "relay-secret"
+    title = STARTS_RELAYS
     object_kind = "Secret"
 
     def sent_only(self, context: Context) -> Fields:
@@ -100,6 +103,7 @@ class MakeRelay(OfRelay, MakeOnce):
     """Starts the Pods of a relay, active on Talos and on standby on K3s. The check `relays-are-ready` waits for them."""
 
     kind = "relay"
+    title = STARTS_RELAYS
     object_kind = "ReplicaSet"
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -177,6 +181,7 @@ class CloseTo(OpenTo):
     """Lets new connections of the other cluster's relays wait. Its undo waits for Talos, whose own `pm-to` has to be closed first."""
 
     kind = "close-to"
+    title = Title(undo="Switch users to K3s")
     closed: ClassVar[str | None] = "true"
     switchover = False
     needs_target = True

@@ -17,6 +17,7 @@ from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, decode_step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.network.network_policies import digest_of_rules
 from portkey_migrate.inspection.objects.metadata import carried_metadata
 from portkey_migrate.inspection.objects.object_rules import cleaned
@@ -70,12 +71,14 @@ class StandInNamespace(MakeNamespace):
     """Creates the namespace of another app."""
 
     kind = "stand-in-namespace"
+    title = Title("Set up proxies to other apps", undo="Remove the stand-ins")
 
 
 class StandIn(Step):
     """Runs a step that creates an object of a relay, unless the object exists: its app may have begun its own move since this row was recorded."""
 
     kind = "stand-in"
+    title = Title("Set up proxies to other apps", undo="Remove the stand-ins")
     sharing = Sharing.WITH_APPS
     on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     verbs = _VERBS
@@ -107,6 +110,7 @@ class StandInCopy(StepOnTalos):
 
     kind = "stand-in-copy"
     name_format = "stand-in:target/{object_kind}/{namespace}/{object}"
+    title = Title("Set up proxies to other apps", undo="Remove the stand-ins")
     sharing = Sharing.WITH_APPS
     on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     verbs = _VERBS

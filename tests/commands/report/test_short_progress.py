@@ -10,7 +10,6 @@ from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.terminal import Terminal
-from portkey_migrate.commands.report.progress import activities
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.commands.report.progress.progress import Progress, question_page
 from portkey_migrate.commands.report.progress.short_progress import ShortProgress
@@ -22,7 +21,7 @@ from portkey_migrate.core.model.inventory import Database
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.journal.expected_downtime import Downtime, Downtimes
-from portkey_migrate.moves import methods, registry
+from portkey_migrate.moves import methods
 from portkey_migrate.moves.questions.questions import fill_in
 from portkey_migrate.moves.recorded.stored_items import effect_of
 from portkey_migrate.moves.trial.steps import JudgeTrial
@@ -98,12 +97,6 @@ def test_command_takes_at_most_25_lines_without_ids(method, direction, states):
 
 def test_cutover_matches_its_golden_file():
     check_golden("short-cutover-80.txt", "\n".join(screen_of("copy", "forward", CUTOVER)) + "\n")
-
-
-def test_every_step_has_its_place_among_the_activities():
-    """A new step needs a title in commands/report/progress/activities.py, or the empty one if it is a part of another activity."""
-    own = {kind for kind, step in registry.STEPS.items() if step.__module__.startswith("portkey_migrate.")}
-    assert own == set(activities.TITLES)
 
 
 def test_copy_has_a_bar_and_its_figures():

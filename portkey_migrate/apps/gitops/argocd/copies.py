@@ -24,6 +24,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import OnRollback, Retry
+from portkey_migrate.core.titles import DEPLOYS_FROM_GIT, Title
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.inspection.platform.exceptions import ARGOCD_SECRET
@@ -39,6 +40,7 @@ class CopyToArgoCd(StepOnTalos):
 
     kind = "argocd-copy"
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
+    title = Title("Copy the Applications")
     on_rollback = OnRollback.NOTHING
     retry = Retry.RENEWED
     verbs: ClassVar[tuple[str, ...]] = ("get", "create")
@@ -78,6 +80,7 @@ class TakeOverRelease(CopyToArgoCd):
     """Copies an Application of the platform with its sync policy and the plan's overrides, or completes one that the root has created."""
 
     kind = "argocd-take-over-release"
+    title = DEPLOYS_FROM_GIT
     verbs = ("get", "create", "patch")
 
     def desired(self, observed: Observation, context: Context) -> Fields:

@@ -30,6 +30,7 @@ from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.core.titles import CREATES_OBJECTS, Title
 from portkey_migrate.inspection.assignment.reading import read_assignment
 from portkey_migrate.inspection.network.route_addresses import object_if_served
 from portkey_migrate.inspection.objects.object_rules import is_unknown, rule_of
@@ -52,6 +53,7 @@ class PauseSync(Step):
 
     kind = "pause-sync"
     name_format = "pause-sync:{side}/{application}"
+    title = Title("Pause GitOps", undo="Resume GitOps")
     sharing = Sharing.WITH_APPS
     side: Side
     application: str
@@ -82,6 +84,7 @@ class ResumeSync(Step):
 
     kind = "resume-sync"
     name_format = "resume-sync:target/{application}"
+    title = Title("Resume GitOps", undo="Pause GitOps")
     sharing = Sharing.WITH_APPS
     timeout = 180.0
     application: str
@@ -136,6 +139,7 @@ class StagedSync(Step):
 
     kind = "staged-sync"
     name_format = "{kind}:target/{application}"
+    title = CREATES_OBJECTS
     sharing = Sharing.IN_TURNS  # a second operation would replace this one
     timeout = 180.0
     application: str
@@ -222,6 +226,7 @@ class StageBackup(_LaterSync):
     """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
 
     kind = "sync-source"
+    title = Title("Back up on Talos", undo="Stop the backups on Talos")
     effect = "backs-up:target"
     selection = "ReplicationSource"
 

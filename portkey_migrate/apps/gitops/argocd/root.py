@@ -26,6 +26,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.core.titles import DEPLOYS_FROM_GIT, Title
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 
 #: With this field, Argo CD reads single files and ignores kustomization.yaml.
@@ -48,6 +49,7 @@ class MakeRootApplication(_RootStep):
     """Gives Talos a root Application that applies only the marker of its folder, and lets it look for commits now."""
 
     kind = "argocd-root"
+    title = Title("Read the directory from Git")
     on_rollback = OnRollback.STAYS
     verbs = ("get", "create", "patch")
 
@@ -67,6 +69,7 @@ class ReleaseRootApplication(_RootStep):
     """Lets the root apply its whole folder."""
 
     kind = "argocd-release-root"
+    title = DEPLOYS_FROM_GIT
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         """The annotation always changes, so that a repeated task records its undo too."""

@@ -20,6 +20,7 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import OnRollback, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.core.titles import DEPLOYS_FROM_GIT, Title
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 from portkey_migrate.inspection.network.route_addresses import readable
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
@@ -51,6 +52,7 @@ class FetchSource(StepOnTalos):
     """Lets Flux look for commits now, and not after the source's interval."""
 
     kind = "flux-fetch"
+    title = Title("Read the directory from Git")
     on_rollback = OnRollback.NOTHING
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -63,6 +65,7 @@ class MakeRoot(StepOnTalos):
     """Gives Talos a root Kustomization that applies only the marker of its folder."""
 
     kind = "flux-root"
+    title = Title("Read the directory from Git")
     on_rollback = OnRollback.STAYS
     verbs = ("get", "create", "patch")
 
@@ -82,6 +85,7 @@ class GiveInlineSettings(StepOnTalos):
     """Gives a Kustomization the variables and patches that its file lacks. Git must not create it without them. It changes no running app."""
 
     kind = "flux-inline-settings"
+    title = DEPLOYS_FROM_GIT
     on_rollback = OnRollback.STAYS
     verbs = ("get", "create", "patch")
 
@@ -104,6 +108,7 @@ class ReleaseRoot(StepOnTalos):
     """Lets the root apply its whole folder."""
 
     kind = "flux-release-root"
+    title = DEPLOYS_FROM_GIT
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {_PATCHES: None, _REQUESTED: context.key}

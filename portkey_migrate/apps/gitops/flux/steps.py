@@ -20,6 +20,7 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.deployers import deployer_of
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.assignment.reading import require_all_kinds
@@ -109,6 +110,7 @@ class SuspendFlux(_FluxStep):
     """Pauses what Flux does for the app on one side."""
 
     kind = "suspend-flux"
+    title = Title("Pause GitOps", undo="Resume GitOps")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return self._change(SUSPENDED, observed, context)
@@ -123,6 +125,7 @@ class ResumeFlux(_FluxStep):
     """Lets Flux deploy the app on the target, and waits until it has applied it. Of several apps, only the last one does."""
 
     kind = "resume-flux"
+    title = Title("Resume GitOps", undo="Pause GitOps")
     timeout = 180.0
     required_checks = ("gitops-keeps-the-claims",)  # Git can change while a commit is interrupted
 

@@ -16,6 +16,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatt
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, Details, block, not_yet, ok, warn
 from portkey_migrate.core.text import count
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.objects import Object
 from portkey_migrate.inspection.workloads.images import changed_images, digest, digests_of, images_of, tag_of
 from portkey_migrate.inspection.workloads.pod_problems import cannot_start, explain
@@ -86,6 +87,7 @@ class UnpinImages(PinImages):
     """Gives the images their tags back, which restarts the Pods. It changes nothing if Git has the digests."""
 
     kind = "unpin-images"
+    title = Title("Restore the image tags")
     timeout = _SHORTEST_PATIENCE
     #: Whatever its own strategy is, a Deployment ends its single Pod first, or else keeps it until the new one is ready. `RestoreStrategy` follows.
     recreates: bool = False
@@ -164,6 +166,7 @@ class PinImagesBack(UnpinImages):
     """After a failed restart, gives the images their digests again. A Deployment keeps the strategy of that restart until its failed Pod ends."""
 
     kind = "pin-images-back"
+    title = Title()
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         pins = removed_pins(context, self.ref(context)) if failure_of_restart(context) else {}
@@ -183,6 +186,7 @@ class DeleteFailedPod(UnpinImages):
     """After `PinImagesBack`: a StatefulSet does not replace a Pod that has never been ready (facts/kubernetes#forced-rollbacks)."""
 
     kind = "delete-failed-pod"
+    title = Title()
     verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
 
     def ref(self, context: Context) -> Ref:
@@ -213,6 +217,7 @@ class RestoreStrategy(UnpinImages):
     """Gives a Deployment its own strategy back, which restarts nothing. Argo CD then has to find a restarted workload as it is in Git."""
 
     kind = "restore-strategy"
+    title = Title()
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         own = value_at(observed.object, _OWN_STRATEGY)

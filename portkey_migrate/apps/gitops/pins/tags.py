@@ -13,6 +13,7 @@ from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Ref
 from portkey_migrate.core.model.results import CheckResult, Details, block, ok
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
 from portkey_migrate.inspection.workloads.images import digest, digests_of, short_reference, tag_of
 
@@ -29,6 +30,7 @@ class ResolveTags(MakePlaceholder):
     """Creates a placeholder with the tags of a pinned workload, and records their digests. `tags-have-not-moved` judges them, once it is gone."""
 
     kind = "resolve-tags"
+    title = Title("Pull the image tags")
     timeout = 2 * LONGEST_PULL
     batch = kind
 

@@ -19,6 +19,7 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, Details
 from portkey_migrate.core.model.tasks import CopiedObjects, OwnCommand, Words
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.deployers import Deployers
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectIndex, ObjectMeta, pod_template
 from portkey_migrate.inspection.assignment.references import settings_of
@@ -36,6 +37,7 @@ class SeedForChart(StepOnSecret, CopyOfTask):
     """Copies a Secret of a release on K3s unless Talos has it, with the annotations by which Helm takes it into that release."""
 
     kind = "seed-for-chart"
+    title = Title("Copy the chart's Secrets")
     verbs = ("get", "create")
     release: str
 

@@ -8,6 +8,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import WithoutChange
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.api_calls import is_for_new_pods
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.systems.kube import kube_of
@@ -22,6 +23,7 @@ class AwaitPodWebhooks(StepOnTalos, WithoutChange):
 
     kind = "platform-pod-webhooks"
     name_format = "{kind}:target/{object_kind}/{object}"
+    title = Title("Wait for the platform")
     timeout = 180.0
 
     def verify(self, change: Change, context: Context) -> CheckResult:

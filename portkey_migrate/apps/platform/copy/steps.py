@@ -25,6 +25,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Step, WithoutChange
+from portkey_migrate.core.titles import Title
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta, short_kind
 from portkey_migrate.inspection.nodes.placement import is_selected
 from portkey_migrate.inspection.objects import writers
@@ -54,6 +55,7 @@ class MakeNamespaceOfComponents(MakeNamespace):
     """Creates a namespace with the profile that its Pods need on K3s. Those that an operator starts count too."""
 
     kind = "platform-namespace"
+    title = Title("Copy the platform")
 
     def _needs_privileged(self, context: Context) -> bool:
         specs = [pod["spec"] for pod in context.list("source", "Pod", self.namespace) if not ObjectMeta(pod).name.startswith("pm-")]
@@ -171,6 +173,7 @@ class CopyAsItRuns(OfPlatform, CopyOfTask):
     """Copies an object of the platform."""
 
     kind = COPY_STEP
+    title = Title("Copy the platform")
     retry = Retry.RENEWED
 
     def fix_for(self, refusal: SendRefused) -> Fixes:
@@ -218,6 +221,7 @@ class AwaitPods(OfPlatform, WithoutChange):
     """Waits until a copied workload has a ready Pod of its newest revision. Talos can have fewer nodes than its replicas need."""
 
     kind = "platform-pods"
+    title = Title("Wait for the platform")
     timeout = 900.0
 
     def verify(self, change: Change, context: Context) -> CheckResult:
@@ -263,6 +267,7 @@ class AwaitWebhooks(OfPlatform, WithoutChange):
     """Waits until the webhooks for a copied object answer. Their Pods are ready a moment before their certificates are trusted."""
 
     kind = "platform-webhooks"
+    title = Title("Wait for the platform")
     timeout = 180.0
 
     def verify(self, change: Change, context: Context) -> CheckResult:

@@ -13,13 +13,14 @@ from rich.cells import cell_len
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import shown
-from portkey_migrate.commands.report.progress.activities import Activity, activity_of
+from portkey_migrate.commands.report.progress.activities import activity_of
 from portkey_migrate.commands.report.progress.progress import FIRST_WAIT, SAFEGUARDS, Progress, escaped
 from portkey_migrate.core import events
 from portkey_migrate.core.events import Event
 from portkey_migrate.core.items import Check, Confirm, Question
 from portkey_migrate.core.model.trials import FAILED, JUDGING_STEP, TASK_PREFIX, tried_app
 from portkey_migrate.core.text import count, duration, listed
+from portkey_migrate.core.titles import Title
 from portkey_migrate.journal.waits import COUNT
 
 _TITLE, _BAR, _QUOTED = 28, 20, 40  # columns
@@ -34,7 +35,7 @@ class _Subject:
     title: str = ""  # of the activity that has no line yet
     seconds: float = 0.0  # since the last line
     results: list[str] = field(default_factory=list)  # that the activity quotes
-    row: Activity = field(default_factory=Activity)  # of the row that runs
+    row: Title = field(default_factory=Title)  # of the row that runs
     is_running: bool = False
     asks: bool = False
     was_declined: bool = False  # the operator has said no to the latest question
@@ -112,15 +113,15 @@ class ShortProgress:
         item, activity, back = event["item"], activity_of(event["item"]), event.get("direction") == "back"
         if back != subject.is_going_back:
             subject.is_going_back, subject.titles = back, set()
-        if isinstance(item, Check) and activity.title in subject.titles:
-            activity = Activity()  # it checks again what has a line already
+        if isinstance(item, Check) and activity.text in subject.titles:
+            activity = Title()  # it checks again what has a line already
         subject.asks, subject.changes = isinstance(item, (Confirm, Question)), not isinstance(item, Check)
-        lines = self._finished(subject) if subject.asks or (subject.title and activity.title not in ("", subject.title)) else []
+        lines = self._finished(subject) if subject.asks or (subject.title and activity.text not in ("", subject.title)) else []
         if subject.asks and subject.reason:
             lines, subject.reason = [*lines, f"! {subject.name}  What failed: {subject.reason}"], ""
-        subject.title = shown(activity.title) or subject.title
+        subject.title = shown(activity.text) or subject.title
         subject.row, subject.wait, subject.is_running = activity, {}, not subject.asks
-        return [*lines, *(self._passed(subject) if activity.title else [])]
+        return [*lines, *(self._passed(subject) if activity.text else [])]
 
     def _on_wait(self, subject: _Subject, event: events.Wait) -> list[str]:
         subject.wait = event
@@ -154,7 +155,7 @@ class ShortProgress:
 
     def _on_state(self, subject: _Subject, event: events.State) -> list[str]:
         """The result of the command names the state."""
-        subject.is_running, subject.changes, subject.row = False, False, Activity()
+        subject.is_running, subject.changes, subject.row = False, False, Title()
         return [*self._finished(subject), *self._passed(subject)]
 
     def _on_down(self, subject: _Subject, event: events.Down) -> list[str]:

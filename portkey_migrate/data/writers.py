@@ -18,11 +18,11 @@ from portkey_migrate.core.cluster.workloads import BUILT_IN, is_on, owner_of, po
 from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, Ref, Side, Volume, matches, value_at
 from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, skip, warn
+from portkey_migrate.core.model.shown_details import UsedNodes
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.volumes.folder_users import pods_in_folders
 from portkey_migrate.inspection.nodes.node_liveness import (
-    UsedNodes,
     allow_silent_node,
     app_pods,
     claims_of,

@@ -3,7 +3,7 @@
 Each cluster is compared with its own recorded state, because some objects differ on purpose. What is equal on both now is no difference.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from portkey_migrate.apps.objects.carrying import CarrySetting
@@ -59,7 +59,7 @@ class Record:
         for side, state in states.items():
             self.states.setdefault(side, state).update(states["source"].items() & states["target"].items())
 
-    def unpinned(self, state: dict[str, str]) -> dict[str, str]:
+    def unpinned(self, state: Mapping[str, str]) -> dict[str, str]:
         """Without the digests that K3s ran, which a move adds and GitOps removes."""
         return {name: text.partition("@")[0] if digest(text) in self.digests else text for name, text in state.items()}
 

@@ -87,7 +87,7 @@ def git_has_the_folder(context: Context) -> CheckResult:
     what = f"commit what `migrate git` writes: {'Git has other files in' if live else 'Talos has not read'} {folder.location.top}"
     problem = engine.progress(context, root) if root is not None else ok()
     words = f": {problem.message}" if problem.verdict == "block" else ""
-    result = not_yet(f"{what}{words}", Ref("target", marker.kind, marker.namespace, ""), "your commit", **values, retry_after=_LOOK_AGAIN)
+    result = not_yet(f"{what}{words}", Ref("target", marker.kind, marker.namespace, ""), "your commit", **values).having(retry_after=_LOOK_AGAIN)
     return result.changed(fix=CommitOfTalosFolder("run `migrate git`, then commit and push what it writes"))
 
 

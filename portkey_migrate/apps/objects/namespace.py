@@ -256,8 +256,10 @@ def _is_empty(context: Context, namespace: str) -> CheckResult:
         return block(f"the namespace contains {', '.join(sorted(foreign)[:5])}, which `migrate` did not create", delete, **values)
     if being_deleted or counted:
         what = ", ".join([*map(_named, being_deleted), *counted][:5])
-        return not_yet(f"the namespace still contains {what}", watch, "Kubernetes to clean up", **values, retry_after=_REPEAT_AFTER).changed(
-            fix=delete
+        return (
+            not_yet(f"the namespace still contains {what}", watch, "Kubernetes to clean up", **values)
+            .having(retry_after=_REPEAT_AFTER)
+            .changed(fix=delete)
         )
     if unseen:
         return unknown(f"it is unknown whether the namespace is empty: the role of `migrate` may not list {', '.join(unseen[:5])}", delete, **values)

@@ -158,7 +158,7 @@ def starts_need_no_registry(context: Context) -> CheckResult:
     if not pulling:
         return ok("the running images are recorded for a rollback", **values)
     what = f"{listed(pulling)} can start only while the registry answers, even in a rollback"
-    return warn(what, "let its operator give the Pods `imagePullPolicy: IfNotPresent`", **values, for_the_question=f"{what}.")
+    return warn(what, "let its operator give the Pods `imagePullPolicy: IfNotPresent`", **values).having(for_the_question=f"{what}.")
 
 
 def _always_pulls(pod: Mapping[str, Any]) -> bool:

@@ -88,7 +88,7 @@ def _before_conversion(context: Context, node: Node) -> CheckResult:
         claims = [coverage.claim for coverage in overdue]
         return report(context, "backup-before-conversion", claims, what, _look_at_movers(context, claims[0].partition("/")[0]), cluster="source")
     values = _values(context, min(scheduled, key=attrgetter("last")))
-    return ok(f"VolSync's backups are fresh, the oldest is {values['value']} old", **values, cluster="source")
+    return ok(f"VolSync's backups are fresh, the oldest is {values['value']} old", **values).having(cluster="source")
 
 
 def _replication_sources(context: Context) -> Sequence[Object]:

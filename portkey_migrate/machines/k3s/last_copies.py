@@ -120,7 +120,7 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
     fix: Fixes = [wait, show_replicas(context, "target")] if replicas is not None else ["allow `migrate` to list replicas.longhorn.io on Talos"]
     what = "Longhorn on Talos is not known to have a second healthy replica of {}"
     statement = f"{what.format(listed(named, _SHOWN))}, so one failed disk can lose this data."
-    results = [warn(what.format(listed(named, _SHOWN)), fix, **values, for_the_question=statement)]
+    results = [warn(what.format(listed(named, _SHOWN)), fix, **values).having(for_the_question=statement)]
     for claim in named:
         if backups and claim in owners and not backups.is_current(owners[claim]) and _gets_a_second_replica(context, volumes[claim]):
             results += [report(context, "longhorn-replica", [claim], what.format(claim), fix, subject=f"app/{owners[claim].app}", **values)]

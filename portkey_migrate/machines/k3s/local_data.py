@@ -206,7 +206,9 @@ def _judge(context: Context, found: Sequence[Data], machines: Collection[str], a
     if not uncopied:
         return ok(f"no data was found that is only on {names}", **values)
     left = ", ".join(sorted({f"PVC {data.name}" if data.key == CLAIMS else data.what for data in uncopied}))
-    return ok(f"the plan leaves behind: {left}", **values, for_the_question=f"This data is left behind, and `migrate` has no copy of it: {left}.")
+    return ok(f"the plan leaves behind: {left}", **values).having(
+        for_the_question=f"This data is left behind, and `migrate` has no copy of it: {left}."
+    )
 
 
 def was_copied(data: Data, inventory: Inventory | None) -> bool:

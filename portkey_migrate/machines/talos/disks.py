@@ -158,8 +158,8 @@ def talos_disks_have_room(context: Context) -> CheckResult:
         doubt = _PLACED_BLINDLY if len(measured) == len(sizes) else "Unmeasured volumes count as full"
         lacks.append(warn(f"{found}. {doubt}", f"only if a lot of data goes to {listed(small)}: {fix}"))
     result = worst_of(lacks, ok(found))
-    most = {name: max(content, replicas + images) for name, content in most.items()}
-    return result.having(details=_Load(disks, max(known, replicas) + images, least, most)) if plan.moves_at_once and context.key else result
+    at_most = {name: max(content, replicas + images) for name, content in most.items()}
+    return result.having(details=_Load(disks, max(known, replicas) + images, least, at_most)) if plan.moves_at_once and context.key else result
 
 
 def _smaller_than(contents: Mapping[str, float], disks: Mapping[str, float]) -> list[str]:

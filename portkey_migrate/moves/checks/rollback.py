@@ -53,8 +53,8 @@ def rollback_is_possible(context: Context) -> CheckResult:
         uncordon = Fix(to_copy=KUBECTL.line(context, "source", "", "uncordon", "NODE"))
         fix = uncordon if not schedulable else Fix(to_copy=f"migrate rollback task {moved}") if moved else ""
         return block("; ".join(missing), fix, **values)
-    return ok(
-        f"{count(len(schedulable), 'node')} can run Pods, {len(wanted)} objects exist", **values, details=OldVolumes(_machines_of_volumes(context))
+    return ok(f"{count(len(schedulable), 'node')} can run Pods, {len(wanted)} objects exist", **values).having(
+        details=OldVolumes(_machines_of_volumes(context))
     )
 
 

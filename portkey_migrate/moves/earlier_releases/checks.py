@@ -11,7 +11,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.model.relays import BY_ROUTES
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.dns import address_task
@@ -66,7 +66,7 @@ def _fence_blocks_only_its_app(context: Context, todays: CheckFunction) -> Check
         return todays(context)
     runs_on_both = context.app is not None and context.app.method == "stateless"
     blocked = [] if runs_on_both or inventory.fences["source"] != BY_QUOTA else [*map(str, neighbours(context, inventory))]
-    values = {"value": len(blocked), "threshold": 0, "cluster": "source"}
+    values: Marks = {"value": len(blocked), "threshold": 0, "cluster": "source"}
     if blocked:
         again = Fix("prepare the app again", back_to_planned(context.subject))
         return block(f"an earlier release prepared the app, and its quota would also block the Pods of {listed(blocked)}", again, **values)

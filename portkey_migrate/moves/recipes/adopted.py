@@ -104,7 +104,7 @@ def talos_serves_the_app(context: Context) -> CheckResult:
     values: Marks = {"value": len(failing), "threshold": 0, "cluster": "target"}
     if failing:
         looks = [Fix(to_copy=KUBECTL.line(context, "target", namespace, "get", "pods,ingresses")) for namespace in inventory.namespaces]
-        return not_yet(listed(failing), None, "the app to answer", **values, retry_after=0.5).changed(fix=looks)
+        return not_yet(listed(failing), None, "the app to answer", **values).having(retry_after=0.5).changed(fix=looks)
     relayed = {host.name for host in inventory.hosts if host.source_address}
     if lost := [name for name in look_up(context, [inventory]) if name.leads_to("source") and name.name not in relayed]:
         what = f"these DNS names point to K3s, which has no route to the app: {listed([name.name for name in lost])}"

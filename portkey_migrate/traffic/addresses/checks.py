@@ -150,7 +150,7 @@ def judge_move(context: Context, ports: Sequence[OpenPort], own_obstacles: Itera
     if obstacles:
         return block("; ".join(obstacles), dict.fromkeys(obstacles.values()), **values)
     note = f"While {listed(addresses)} moves or is rolled back, it does not answer for a few seconds, and open connections to it are lost."
-    can_move = ok(f"{listed(addresses)} can move to Talos", **values, for_the_question=note)
+    can_move = ok(f"{listed(addresses)} can move to Talos", **values).having(for_the_question=note)
     return worst_of([*dropped_by_cilium(context, ports), can_move], can_move)
 
 

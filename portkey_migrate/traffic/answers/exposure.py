@@ -9,7 +9,7 @@ from portkey_migrate.core.findings import accepts, judged
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok
+from portkey_migrate.core.model.results import CheckResult, Marks, block, ok
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Severity, WorstDifference, keeps_out
@@ -37,8 +37,13 @@ def refusal_of_exposure(context: Context, found: Sequence[Difference]) -> CheckR
     hosts = {difference.host_on_talos for difference in exposed if not accepts(context.plan, difference.lost_login(context.subject))}
     routes = [*map(str, routes_at(inventory_of(context), hosts))]
     fixes = [*dict.fromkeys(difference.remedy for difference in exposed[:3]), *(_how_to_close(context) if routes else ())]
-    values = {"value": exposed[0].now, "threshold": exposed[0].before, "details": WorstDifference(Severity.EXPOSED.name), "open_routes": routes}
-    refusal = block(listed([difference.text for difference in exposed], 3), fixes, cluster="target", **values)
+    values: Marks = {
+        "value": exposed[0].now,
+        "threshold": exposed[0].before,
+        "details": WorstDifference(Severity.EXPOSED.name),
+        "open_routes": routes,
+    }
+    refusal = block(listed([difference.text for difference in exposed], 3), fixes, **values).having(cluster="target")
     return judged(context.plan, [difference.lost_login(context.subject) for difference in exposed], refusal)
 
 

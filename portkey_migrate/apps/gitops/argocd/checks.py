@@ -140,11 +140,11 @@ def target_gitops_is_paused(context: Context) -> CheckResult:  # noqa: PLR0911 (
             return block(f"Application {name} is not on Talos", fix, cluster="target")
         if is_automated(application):
             fix = FileEdit("commit to the ApplicationSet for Talos: no spec.template.spec.syncPolicy.automated")
-            return block(f"automated sync of Application {name} is on", fix, value=value_at(application, AUTOMATED), **values)
+            return block(f"automated sync of Application {name} is on", fix, **values).having(value=value_at(application, AUTOMATED))
         has_begun = context.migration.reached(context.subject, "prepared")  # then only the commit refuses a restore
         if not (result := (None if has_begun else _restore_by(application)) or rendering_of(context, application)).passes:
             return result
-    return ok(f"Application {', '.join(inventory_of(context).applications)} exists, automated sync is off", value="off", **values)
+    return ok(f"Application {', '.join(inventory_of(context).applications)} exists, automated sync is off", **values).having(value="off")
 
 
 def _restore_by(application: Mapping[str, Any]) -> CheckResult | None:

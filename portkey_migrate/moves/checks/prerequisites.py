@@ -74,11 +74,8 @@ def source_is_frozen(context: Context) -> CheckResult:
     on_target = {(repo, revision) for _, repo, revision in _followed(context, "target")} if context.has_target else set()
     on_source = list(_followed(context, "source"))
     unfrozen = [(what, revision) for what, repo, revision in on_source if (repo, revision) in on_target or revision in _MOVES or "*" in revision]
-    values: Marks = {
-        "value": sorted({revision for _, revision in unfrozen}),
-        "threshold": "a revision of the source's own",
-        "cluster": "both",
-    }
+    revisions = sorted({revision for _, revision in unfrozen})
+    values: Marks = {"value": revisions, "threshold": "a revision of the source's own", "cluster": "both"}
     if unfrozen:
         now = min(revision or "HEAD" for _, revision in unfrozen)
         names = grouped(sorted({what for what, _ in unfrozen}))
@@ -86,7 +83,7 @@ def source_is_frozen(context: Context) -> CheckResult:
         fix = [Fix(to_copy=f"git tag k3s-frozen -- {shell_word(now)} && git push origin k3s-frozen")]
         fix += [*file_lines(f"# source: {kind} {name}", *_FROZEN[kind]) for name in names[kind]]
         counted = " and ".join(count(len(found), kind) for kind, found in names.items())
-        moving = ", ".join(revision or "HEAD" for revision in values["value"])
+        moving = ", ".join(revision or "HEAD" for revision in revisions)
         return block(f"{counted} on K3s follow {moving}, so a commit for Talos also changes K3s", fix, **values)
     if not on_source:
         return warn("no Application on K3s follows Git", cluster="source")

@@ -25,6 +25,7 @@ class InstalledRelease(NamedTuple):
     installation: helm.Installation
     version: str  # of the chart that runs; "": Talos does not show the release
     values: Mapping[str, Any] | None  # None: they stay out of Git, because the plan does not state all of them, or they look secret
+    stops_pods: bool = False  # it still has the 0 replicas with which the plan has installed it for an app. The page of a rebuild says so
 
     @property
     def can_follow_git(self) -> bool:
@@ -51,7 +52,7 @@ def release_of(installation: helm.Installation, running: ChartValues | None, hom
     fields = {path: value for path, value in flatten(running.values).items() if value != 0 or path not in zero_replicas(installation)}
     is_stated = all(value == {} or (path, value) in stated.items() for path, value in fields.items())
     values = unflatten(fields) if is_stated and not looks_secret(running.values) else None
-    return InstalledRelease(installation, running.version, values)
+    return InstalledRelease(installation, running.version, values, stops_pods=fields != flatten(running.values))
 
 
 def _running(release: ObjectKey, context: Context) -> ChartValues | None:

@@ -9,6 +9,8 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
+import durationpy
+
 from portkey_migrate.apps.copies.copying import CopyObject
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context
@@ -32,12 +34,6 @@ _NEW = re.compile(r"^created restic repository", re.MULTILINE)  # an error if th
 _BUSY = frozenset({"SyncInProgress", "CleaningUp", "Error"})
 
 
-def seconds(duration: str) -> float:
-    """Converts a duration of Go, such as `1m2.5s`, to seconds."""
-    units = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 0.001, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
-    return sum(float(number) * units[unit] for number, unit in re.findall(r"([0-9.]+)(h|ms|m|us|µs|ns|s)", duration))
-
-
 def saved_snapshot(status: object, *, new: bool = False) -> CheckResult:
     """Whether the newest sync saved a snapshot, according to its log. `new`: the sync may have created the repository.
 
@@ -57,7 +53,8 @@ def last_sync_start(status: Mapping[str, object]) -> float | None:
     """When the last completed sync began. VolSync reports only its end and its duration."""
     if not status.get("lastSyncTime"):
         return None
-    return datetime.fromisoformat(str(status["lastSyncTime"])).timestamp() - seconds(str(status.get("lastSyncDuration") or "0s"))
+    took = durationpy.from_str(str(status.get("lastSyncDuration") or "0s"))
+    return (datetime.fromisoformat(str(status["lastSyncTime"])) - took).timestamp()
 
 
 def is_idle(source: object) -> tuple[bool, str]:

@@ -24,7 +24,7 @@ PLACES: dict[str, tuple[str, ...]] = {
         "systems/talos/signing_key.py",
     ),
     "dns": ("systems/k3s/probes.py", "systems/local/home_network.py"),
-    "durationpy": ("apps/", "inspection/", "lab/"),
+    "durationpy": ("apps/", "data/backup_tools/", "inspection/", "lab/"),
     "filelock": ("journal/lock.py",),
     "jinja2": ("commands/web/", "core/templates.py"),
     "kubernetes": ("systems/kube/",),

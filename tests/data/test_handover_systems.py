@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from portkey_migrate.apps.volsync import saved_snapshot, seconds
+from portkey_migrate.apps.volsync import saved_snapshot
 from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, Unreachable
 from portkey_migrate.core.model import App, Change, Observation, Ref
 from portkey_migrate.core.ports import CommandResult
@@ -99,11 +99,6 @@ def test_ceph_that_does_not_answer_is_not_a_missing_permission() -> None:
     ceph, _ = _ceph(CommandResult(1, "", "rbd: couldn't connect to the cluster!"))
     with pytest.raises(Unreachable, match="couldn't connect"):
         ceph.may_unlist()
-
-
-@pytest.mark.parametrize(("text", "expected"), [("1m40s", 100.0), ("2h3m0.5s", 7380.5), ("850ms", 0.85)])
-def test_durations_are_parsed_as_volsync_writes_them(text: str, expected: float) -> None:
-    assert seconds(text) == pytest.approx(expected)
 
 
 def test_new_repository_is_accepted_only_for_the_first_backup() -> None:

@@ -44,7 +44,7 @@ _BY_FIRST_CHARACTER[""] = [(_TAG + "null", re.compile(""))]
 class _Parser(yaml.CSafeLoader):
     """Recognizes values as in YAML 1.2, which editors use to check the schema."""
 
-    def resolve(self, kind: Any, value: str | None, implicit: Any) -> str:
+    def resolve(self, kind: Any, value: Any, implicit: Any) -> str:
         """The tag of a node without an explicit one. The parser calls this for each node, so it has to be fast."""
         if kind is not yaml.ScalarNode:
             return _TAG + ("map" if kind is yaml.MappingNode else "seq")

@@ -1,11 +1,13 @@
 """The last good backup of a claim, and how old its schedule lets it become."""
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import NamedTuple
 
-from portkey_migrate.apps.volsync import seconds
+import durationpy
+
 from portkey_migrate.core.model import value_at
 from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object
 from portkey_migrate.inspection.storage.schedules import scheduled_runs
@@ -65,8 +67,8 @@ def time_at(manifest: Object, path: str = "metadata.creationTimestamp") -> datet
 
 
 def _limit(schedule: str, ended: datetime, zone: str) -> timedelta:
-    if schedule.startswith("@every "):
-        return timedelta(seconds=2 * seconds(schedule)) or _WITHOUT_SCHEDULE
+    with suppress(durationpy.DurationError):  # then it is a line of cron
+        return 2 * durationpy.from_str(schedule.removeprefix("@every").strip()) or _WITHOUT_SCHEDULE
     readings = [schedule, *([f"CRON_TZ={zone} {schedule}"] if zone else [])]
     return max(filter(None, (_second_run(reading, ended) for reading in readings)), default=_WITHOUT_SCHEDULE)
 

@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.cluster.workloads import claims_of_pods
 from portkey_migrate.core.model import CLUSTERS, Fields, Ref, value_at
 from portkey_migrate.core.model.kept_files import with_large_files
-from portkey_migrate.core.sizes import mebibytes
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count
 from portkey_migrate.data.copy.copy_pods import KEPT_IN, STORED_IN, deletion_of_kept, run_by_hand
@@ -54,7 +54,7 @@ class KeptFiles:
     def where(self, kept: Mapping[str, Any], what: str) -> str:
         """A sentence about one `kept` of the program."""
         claim, name = self._place_of(kept["folder"])
-        amount = f"{count(kept['files'], 'file')}, {mebibytes(kept['bytes'])}"
+        amount = f"{count(kept['files'], 'file')}, {size_text(kept['bytes'])}"
         place = f"PVC {self.claim.namespace}/{claim} on {CLUSTERS[self.claim.system]}"
         if not name:
             return f"What {what} is kept in {place} ({amount} in all)"

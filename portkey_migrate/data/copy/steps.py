@@ -23,7 +23,7 @@ from portkey_migrate.core.model.results import (
     ok,
     warn,
 )
-from portkey_migrate.core.sizes import mebibytes
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import duration
 from portkey_migrate.core.titles import Title
@@ -422,7 +422,7 @@ class CopyVolume(OfPass):
         values: Marks = {}
         text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
         if "entries" in line:
-            text = f"{line['entries']} files and directories, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
+            text = f"{line['entries']} files and directories, {size_text(line['bytes'])}, {size_text(line.get('sent_bytes', 0))} sent"
             found = replace(found, store_size=size_for(line["entries"], line["bytes"]))
         if (why := line.get("no_return")) is not None:
             found = replace(found, no_return=why and copies_of(context).for_display(self._pass.pod(self.sender), why))
@@ -591,8 +591,8 @@ def _figures(line: Mapping[str, Any]) -> Iterator[str]:
         yield f"{line['phase']}: {line['files']} files"
         return
     yield f"{line['phase']}: {line['files']} of {line['files_total']} files"
-    yield f"{mebibytes(line['bytes'])} of {mebibytes(line['bytes_total'])}"
+    yield f"{size_text(line['bytes'])} of {size_text(line['bytes_total'])}"
     if line.get("rate"):
-        yield f"{mebibytes(line['rate'])}/s"
+        yield f"{size_text(line['rate'])}/s"
     if line.get("seconds_left") is not None:
         yield f"{duration(int(line['seconds_left']))} left"

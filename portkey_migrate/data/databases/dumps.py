@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
-from portkey_migrate.core.sizes import mebibytes
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.titles import Title
 from portkey_migrate.data.databases.servers import DUMP, SYSTEM, TRIAL, TRIAL_TIMEOUT, place_of
@@ -46,7 +46,7 @@ class DumpDatabase(Step):
 
     def _summary(self, file: Ref, context: Context) -> str:
         size = value_at(context.get(file).object, "bytes") or 0
-        return f"{mebibytes(size)} in {file.name}, in the directory that `database-dumps` names"
+        return f"{size_text(size)} in {file.name}, in the directory that `database-dumps` names"
 
 
 class TryDump(DumpDatabase):

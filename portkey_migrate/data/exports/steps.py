@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.own_pods import EXPORT_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, Details, block, not_yet, ok
-from portkey_migrate.core.sizes import MIB, mebibytes
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.core.titles import Title
@@ -100,7 +100,7 @@ class BackUpVolume(_Job):
         if line.get("message_type") != "summary" or not line.get("snapshot_id"):
             return block("restic has ended without a snapshot")
         files, size = int(line["total_files_processed"]), int(line["total_bytes_processed"])
-        return ok(f"{count(files, 'file')}, {mebibytes(size)}", details=Export(line["snapshot_id"], files, size))
+        return ok(f"{count(files, 'file')}, {size_text(size)}", details=Export(line["snapshot_id"], files, size))
 
 
 @dataclass(frozen=True)
@@ -215,6 +215,6 @@ def _progress(line: Mapping[str, Any]) -> Iterator[str]:
     if line.get("message_type") == "summary":  # a restore writes nothing while it compares
         yield "comparing the files"
     if line.get("message_type") == "status" and line.get("total_bytes"):
-        yield f"{_bytes_done(line) / MIB:.1f} of {mebibytes(line['total_bytes'])}"
+        yield f"{size_text(_bytes_done(line))} of {size_text(line['total_bytes'])}"
         if line.get("seconds_remaining"):
             yield f"{line['seconds_remaining']} s left"

@@ -16,7 +16,7 @@ from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, unknown, warn
-from portkey_migrate.core.sizes import MIB, mebibytes
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.core.text import count, listed, shell_line
 from portkey_migrate.data.databases import database_scripts
 from portkey_migrate.data.databases.servers import databases_of, engine_of
@@ -47,7 +47,7 @@ class Finding(NamedTuple):
         return f"{self.container.namespace}/{self.container.workload}:{self.path}"
 
     def __str__(self) -> str:
-        size = mebibytes(self.size) if self.size >= MIB else f"{self.size:,} bytes" if self.size else "size unknown"
+        size = size_text(self.size) if self.size else "size unknown"
         size += f": {self.container.problem}" if self.is_data and self.container.problem else ""
         return f"{'the data directory of the database ' if self.dump else ''}{self.entry} ({self.container.mount_of(self.path).kind}, {size})"
 

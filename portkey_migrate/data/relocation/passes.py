@@ -11,7 +11,7 @@ from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.kept_files import FinishedPass
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
-from portkey_migrate.core.sizes import mebibytes
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.copy.copies import LAST, Pass
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, OfPass
@@ -98,7 +98,7 @@ class CopyIntoFolder(_BetweenFolders, CopyVolume):
             return block("the pass has ended without a comparison of all files")
         if "lost_acl" in line:
             return block(status["warning"], "name a node whose disk can store them")
-        text = f"{line['entries']} files and directories, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
+        text = f"{line['entries']} files and directories, {size_text(line['bytes'])}, {size_text(line.get('sent_bytes', 0))} sent"
         found = FinishedPass(line.get("sha256"), line.get("seconds"))
         return warn(f"{text}. {status['warning']}", details=found) if status["warning"] else ok(text, details=found)
 

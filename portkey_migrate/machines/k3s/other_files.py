@@ -14,7 +14,7 @@ from portkey_migrate.core.leaving_behind import lines_to_leave
 from portkey_migrate.core.model import AppInventory, Node, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import CheckResult, unknown
-from portkey_migrate.core.sizes import MIB, mebibytes
+from portkey_migrate.core.sizes import MIB, size_text
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.pod_files.containers import is_within
 from portkey_migrate.inspection.assignment.objects import read_cluster
@@ -72,7 +72,7 @@ def other_files(context: Context, node: Node, address: str, hardware: Hardware, 
     for path, size in sizes.items():
         place = places[path]
         if size.at_least >= place.limit:
-            data.append(Data(HOST_PATHS, place.name, place.what or f"{path} (at least {mebibytes(size.at_least)}, outside Kubernetes)", machines))
+            data.append(Data(HOST_PATHS, place.name, place.what or f"{path} (at least {size_text(size.at_least)}, outside Kubernetes)", machines))
         elif size.problem:
             unread[place.name] = size.problem
     if not unread:

@@ -11,6 +11,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.results import CheckResult, Details, ok, skip
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.data.databases.checks import CountedRows
 from portkey_migrate.data.databases.counts import COUNTED, count_again
 from portkey_migrate.journal.rows import CheckRecord, Subject
@@ -20,8 +21,6 @@ from portkey_migrate.systems.ceph import ceph_of
 
 NAME = "written-since-switchover"
 _QUERY_TIMEOUT = 15.0  # seconds; a rollback must not wait long for a database that hangs
-_UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
-_K = 1024
 
 
 @dataclass(frozen=True)
@@ -77,7 +76,7 @@ def _volumes(context: Context, inventory: AppInventory) -> Iterator[Part]:
     except (MigrateError, KeyError) as error:
         yield Part(f"volumes ({error})")
         return
-    yield Part(f"at most about {size(count)}", _Blocks(count))
+    yield Part(f"at most about {size_text(count)}", _Blocks(count))
 
 
 def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:
@@ -108,11 +107,3 @@ def _shares(inventory: AppInventory) -> Iterator[Part]:
         yield Part("files on copied volumes")
     elif not inventory.shares and len(inventory.images) < len(inventory.volumes):
         yield Part("volumes outside of Ceph")
-
-
-def size(count: int) -> str:
-    """For example `812 KiB`."""
-    amount, unit = float(count), 0
-    while amount >= _K and unit < len(_UNITS) - 1:
-        amount, unit = amount / _K, unit + 1
-    return f"{amount:.0f} {_UNITS[unit]}"

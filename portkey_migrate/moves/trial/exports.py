@@ -9,7 +9,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, EXPORT_IMAGE, helper_image
 from portkey_migrate.core.model import Change, Fields
 from portkey_migrate.core.model.results import CheckResult, block, ok
-from portkey_migrate.core.sizes import mebibytes
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.core.titles import Title
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job, left_by
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, Export, TryRestore, snapshot_of
@@ -47,9 +47,9 @@ class MeasureRoom(TrialStep):
         exported = Export.required(context.results[BackUpVolume(self.namespace, self.claim, FOR_A_TRIAL).name])
         needed = exported.bytes + _BLOCK * exported.files
         if needed <= report["spare"]:
-            return ok(f"{mebibytes(needed)} of {mebibytes(report['spare'])}")
+            return ok(f"{size_text(needed)} of {size_text(report['spare'])}")
         return block(
-            f"a copy of PVC {self.claim} needs {mebibytes(needed)}, and K3s can spare {mebibytes(max(report['spare'], 0))} "
+            f"a copy of PVC {self.claim} needs {size_text(needed)}, and K3s can spare {size_text(max(report['spare'], 0))} "
             f"beside the reserve for the live apps. {SMALLER_COPY}"
         )
 

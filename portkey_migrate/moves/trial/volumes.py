@@ -11,7 +11,7 @@ from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult, Details, ok
-from portkey_migrate.core.sizes import GIB, mebibytes
+from portkey_migrate.core.sizes import GIB, size_text
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.core.titles import Title
 from portkey_migrate.data.copy.copies import FIRST, Pass
@@ -68,7 +68,7 @@ def _exported_bytes(volume: Volume, context: Context) -> int:
 
 
 def _too_large(size: int) -> str:
-    return f"it holds {mebibytes(size)}, which is more than `--copy-up-to` of `migrate try`"
+    return f"it holds {size_text(size)}, which is more than `--copy-up-to` of `migrate try`"
 
 
 def spec_of_copy(volume: Volume, limit: int, context: Context, side: Side) -> dict[str, Any]:
@@ -158,7 +158,7 @@ class CopyForTrial(CopyVolume):
         size = status["line"]["bytes"]
         if size <= self.limit:
             node = value_at(context.get(self._pass.writer).object, "spec.nodeName")
-            return ok(mebibytes(size), details=FilledCopy({self._pass.written_claim.name: node}))
+            return ok(size_text(size), details=FilledCopy({self._pass.written_claim.name: node}))
         text = f"PVC {self.label} was empty, because {_too_large(size)}"
         return ok("too large, left empty", details=EmptyCopy(text) if self.copy == FIRST else None)
 

@@ -10,8 +10,9 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import AppInventory, Change, Database, Member, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.sizes import size_text
 from portkey_migrate.data.volumes.ceph import RestorePoint
-from portkey_migrate.moves.rollback.written import size, written
+from portkey_migrate.moves.rollback.written import written
 from tests.support.inventories import make_image, make_inventory
 from tests.support.journals import EMPTY_PLAN
 
@@ -78,7 +79,7 @@ def measure(systems: Systems, inventory: AppInventory = FOUND, *, snapshot: bool
 def test_volumes_are_compared_with_the_snapshot_from_the_outage() -> None:
     systems = Systems(812 * 1024, None)
     result = measure(systems)
-    assert (result.message, result.values["bytes"]) == ("at most about 812 KiB", 812 * 1024)
+    assert (result.message, result.values["bytes"]) == ("at most about 812.0 KiB", 812 * 1024)
     assert systems.asked == [{"question": "changed", "pool": "ceph-block", "image": "csi-vol-1", "since": "pm-8f2c-3-t0"}]
 
 
@@ -87,7 +88,7 @@ def test_rows_are_compared_with_the_count_before_the_stop() -> None:
     before = {"photos/postgres public.asset": 100, "photos/postgres public.session": 9}
     systems = Systems(4096, {"public.asset": 112, "public.session": 4, "public.new": 1})
     result = measure(systems, WITH_DATABASE, counted=before)
-    assert result.message == "at most about 4 KiB, 13 more database rows, and 5 fewer in other tables"
+    assert result.message == "at most about 4.0 KiB, 13 more database rows, and 5 fewer in other tables"
     assert systems.asked[-1]["side"] == "target"
 
 
@@ -122,6 +123,6 @@ def test_database_without_a_ready_pod_is_not_measured() -> None:
     assert result.message == "at most about 5 B; not measured for database rows (no Pod of other is ready on Talos)"
 
 
-@pytest.mark.parametrize(("count", "text"), [(0, "0 B"), (1023, "1023 B"), (831_488, "812 KiB"), (3 * 1024**3, "3 GiB")])
+@pytest.mark.parametrize(("count", "text"), [(0, "0 B"), (1023, "1023 B"), (831_488, "812.0 KiB"), (3 * 1024**3, "3.0 GiB")])
 def test_sizes_have_a_unit(count: int, text: str) -> None:
-    assert size(count) == text
+    assert size_text(count) == text

@@ -5,6 +5,8 @@ A parent Kustomization removes only fields that `kubectl` has set, so a suspensi
 
 from collections.abc import Mapping, Sequence
 
+import durationpy
+
 from portkey_migrate.apps.copies.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.fence import was_released
 from portkey_migrate.apps.gitops.engine import is_installed_by_the_plan
@@ -12,7 +14,6 @@ from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUS
 from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustomizations
 from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
 from portkey_migrate.apps.platform.carried import stored_release
-from portkey_migrate.apps.volsync import seconds
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, value_at
@@ -147,7 +148,8 @@ class ResumeFlux(_FluxStep):
         """Flux upgrades each copied release, and waits for its Pods. A Kustomization can wait too. Five minutes are the default of a release."""
         spec = value_at(context.get(self.ref(context)).object, "spec") or {}
         waits = self.object_kind == RELEASE or spec.get("wait") or spec.get("healthChecks")
-        return self.timeout + (seconds(value_at(spec, "upgrade.timeout") or spec.get("timeout") or "5m") if waits else 0.0)
+        of_helm = durationpy.from_str(value_at(spec, "upgrade.timeout") or spec.get("timeout") or "5m")
+        return self.timeout + (of_helm.total_seconds() if waits else 0.0)
 
     def waits_for(self, context: Context) -> list[str]:
         return waiting_for(context, self.ref(context), self.name, name_on_source=self._original(context).name)

@@ -144,7 +144,7 @@ class ShortProgress:
             subject.is_running, subject.has_line = False, True
             failure = self._end_line(subject, "✖", event["name"]) if subject.title else f"✖ {subject.name}  Failed: {event['name']}"
             return [failure]  # the error says why
-        subject.passed += event["event"] == "check" and verdict == "ok" and not (subject.has_line or subject.row.title or subject.is_going_back)
+        subject.passed += event["event"] == "check" and verdict == "ok" and not (subject.has_line or subject.row.text or subject.is_going_back)
         if event["name"] in SAFEGUARDS and verdict == "ok":
             subject.safeguards[event["name"]] = message
         if subject.row.quotes and message:
@@ -176,7 +176,7 @@ class ShortProgress:
     def _warning(self, subject: _Subject, event: events.Result) -> list[str]:
         if event["name"] == JUDGING_STEP:  # the step has ended, but the trial has not passed
             return [self._end_line(subject, "✖" if event["why"] == FAILED else "!", event["why"])]
-        message = event["why"] if event["event"] == "check" else f"{subject.row.title or event['name']}: {event['why']}"
+        message = event["why"] if event["event"] == "check" else f"{subject.row.text or event['name']}: {event['why']}"
         warned = self._warned.setdefault(message, [])
         if subject.name in warned or event.get("repeated"):
             return []
@@ -189,7 +189,7 @@ class ShortProgress:
 
     def _before_this_row(self, subject: _Subject) -> list[str]:
         """The line of the open activity, unless the row that runs is a part of it."""
-        return [] if subject.row.title else self._finished(subject)
+        return [] if subject.row.text else self._finished(subject)
 
     def _passed(self, subject: _Subject) -> list[str]:
         """Only the checks before the first change are counted. Later transitions repeat most of them."""

@@ -166,7 +166,7 @@ def test_container_without_a_shell_is_read_from_its_node(start_home):
     home.edit("migration.yaml", {"nodes": {"cupboard": {"install-disk": hardware.empty_disk().symlinks[0]}}})
     home.edit("migration.yaml", {"all-at-once": {"exports": "rest:http://192.168.1.1:8000/pantry"}})
     assert result_of(home, "echo")["verdict"] == "ok"
-    assert "ledger/ledger:/app/plugins (container's own files, 500,000 bytes)" in result_of(home, "ledger")["why"]
+    assert "ledger/ledger:/app/plugins (container's own files, 488.3 KiB)" in result_of(home, "ledger")["why"]
 
     photos = home.hosts["cupboard"].path("/srv/photos")
     photos.mkdir()

@@ -67,6 +67,11 @@ def value(data: Any) -> str:
     return in_brackets.removeprefix("[").removesuffix("]\n")
 
 
+def typed(text: str) -> bool | int | str:
+    """The number or the truth value that a setting has as a text."""
+    return int(text) if text.isdecimal() else {"true": True, "false": False}.get(text, text)
+
+
 def entry(key: str, data: Any, comment: str = "") -> str:
     """`key: value # comment`. A comment is one line, whatever its text contains."""
     text = f"{value(key)}: {value(data)}" if data is not None else f"{value(key)}:"

@@ -39,7 +39,7 @@ from portkey_migrate.planning.order.order import SOAK, find_order, nodes_named_b
 from portkey_migrate.planning.order.search import Order
 from portkey_migrate.systems.k3s.hardware import WIFI
 from portkey_migrate.systems.kube.helm_values import ChartValues
-from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, address_range, ranges_of
+from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, address_range, ranges_of
 
 # ---- the home ----
 
@@ -99,6 +99,10 @@ class Home:
         has_monitoring = any(MADE_BY not in ObjectMeta(operator).annotations for operator in operators)
         planned = {name for name, app in self.answers.plan.apps.items() if app.installed} if self.answers else set()
         return [replace(app, installed=app.has_alertmanager and (has_monitoring or app.name in planned)) for app in found]
+
+    @property
+    def installed_apps(self) -> set[str]:
+        return {app.name for app in self.apps if app.installed}
 
     @cached_property
     def machines(self) -> list[Machine]:
@@ -164,9 +168,7 @@ class Home:
     def data_without_app(self) -> list[Data]:
         """Data on the machines that get Talos, which no app of the plan takes along and no `leave-behind` asks about or names."""
         # The data of an operator's database is not offered for `leave-behind`: it moves with its app, or that app is refused.
-        copied = {
-            (CLAIMS, f"{claim.namespace}/{claim.name}") for app in self.apps for claim in app.claims if claim.way in (COPY, OPERATOR, REPLICATE)
-        }
+        copied = {(CLAIMS, claim.mount.name) for app in self.apps for claim in app.claims if claim.mount.way in (COPY, OPERATOR, REPLICATE)}
         known = copied | {(HOST_PATHS, folder) for app in self.apps for folder in app.folders}
         for key, names in self.answers.plan.leave_behind.items() if self.answers else ():
             known |= {(key, name.rstrip("/")) for name in names}
@@ -222,7 +224,7 @@ class Home:
         services = (self.source if side == "source" else self.on_talos).all("Service")
         product = self.products[side == "target"].ingress
         found = (one for one in services if product in one["metadata"]["name"] and value_at(one, "spec.type") == "LoadBalancer")
-        return [str(place["ip"]) for one in found for place in value_at(one, "status.loadBalancer.ingress") or [] if place.get("ip")]
+        return [*published_addresses(one) for one in found]
 
 
 def once_per_home[Result](compute: Callable[[Home], Result]) -> Callable[[Home], Result]:
@@ -258,7 +260,7 @@ def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
         failing = f" {listed(jobs)} {'fail' if jobs[1:] else 'fails'}." if jobs else ""
         yield f"No backup was found for the data of {listed(unsaved)}.{failing} VolSync, Longhorn and Velero were checked."
     # A `hostPath` may name no node.
-    on_disks = [(app, claim.node) for app, claim in claims if claim.node or claim.storage == LOCAL_PATH]
+    on_disks = [(app, claim.mount.node) for app, claim in claims if claim.mount.node or claim.mount.storage == LOCAL_PATH]
     on_disks += [(app, min(data.machines) if len(data.machines) == 1 else "") for app, data in folders]
     if on_disks:
         apps, nodes = sorted({app for app, _ in on_disks}), sorted({node or "one node" for _, node in on_disks})
@@ -316,9 +318,8 @@ def _other_networks(home: Home) -> Iterator[str]:
 def _stopped_dhcp_servers(home: Home) -> Iterator[str]:
     """The warnings about them. An app waits only if no other order works. A VM gets its address from Proxmox."""
     apps = home.assignment.apps
-    stopped: set[str] = set()
-    for machine in (machine for machine in home.converted if not machine.vm):
-        stopped.update(apps if home.all_at_once else home.order.waiting.get(machine.name, ()))
+    names = [machine.name for machine in home.converted if not machine.vm]
+    stopped = {*(apps if home.all_at_once else home.order.waiting.get(name, ())) for name in names}
     for name, app in apps.items():
         if name in stopped and any(map(serves_dhcp, home.assignment.programs_of(*app.workloads))):
             yield f"{name} serves DHCP, but is down when a machine first boots Talos and needs an IP address. Let your router serve DHCP meanwhile."
@@ -329,7 +330,7 @@ def summary(home: Home) -> dict[str, Any]:
     return {
         "apps": {
             app.name: {
-                "volumes": {f"{one.namespace}/{one.name}": f"{one.size} on {one.storage}" for one in app.claims},
+                "volumes": {one.mount.name: f"{one.mount.size} on {one.mount.storage}" for one in app.claims},
                 "hosts": sorted(app.hosts),
                 "workloads": sorted(f"{one.kind} {one.name}" for one in app.workloads),
                 "folders": list(app.folders),
@@ -366,13 +367,7 @@ def _lists(what: str, before: Sequence[str] | Mapping[str, Any], now: Sequence[s
 
 
 def gives_addresses(contents: Contents) -> bool:
-    """Whether Services of the type LoadBalancer get an address."""
-    return any(True for _ in _used(contents))
-
-
-def _used(contents: Contents) -> Iterator[Range]:
-    """The addresses of Services, and the ranges from which MetalLB and Cilium take them."""
-    for service in contents.all("Service"):
-        yield from address_range(published_addresses(service))
-    for pool in contents.all(*(product.pool_kind for product in LOAD_BALANCERS)):
-        yield from ranges_of(pool)
+    """Whether Services of the type LoadBalancer get an address: one has it, or MetalLB or Cilium has a range."""
+    pools = contents.all(*(product.pool_kind for product in LOAD_BALANCERS))
+    ranges = [*address_range(published_addresses(service)) for service in contents.all("Service")]
+    return bool(ranges) or any(any(ranges_of(pool)) for pool in pools)

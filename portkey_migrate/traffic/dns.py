@@ -23,7 +23,7 @@ from portkey_migrate.core.model.tasks import COPY_TRAEFIK_CERTIFICATES, MOVE_ING
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
-from portkey_migrate.inspection.network.route_addresses import controller_service, current_address, published_addresses
+from portkey_migrate.inspection.network.route_addresses import controller_service, current_address, outside_addresses, published_addresses
 from portkey_migrate.inspection.network.routes import ANY_HOST
 from portkey_migrate.inspection.platform.product import chosen_name
 from portkey_migrate.inspection.platform.provided import counting_on_tasks
@@ -251,7 +251,7 @@ def _ending_ports(context: Context, instead: str) -> str:
     addresses = {machine.address, *(entry["address"] for entry in value_at(node, "status.addresses") or ())}
     offers = []
     for service in context.list("source", "Service"):
-        if addresses.intersection([*published_addresses(service), *(value_at(service, "spec.externalIPs") or ())]):
+        if addresses.intersection(outside_addresses(service)):
             ports = ", ".join(f"{port['port']}/{port.get('protocol', 'TCP')}" for port in value_at(service, "spec.ports") or ())
             offers.append(f"{ports} of {name_of(service)}")
     advice = f"If your router's port forwarding or another device uses one, point it to {instead} first."

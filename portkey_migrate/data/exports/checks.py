@@ -7,13 +7,13 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import EXPORTED, AppInventory, Ref, value_at
+from portkey_migrate.core.model import EXPORTED, AppInventory, Ref
 from portkey_migrate.core.model.results import CheckResult, Marks, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, listed, shell_line
 from portkey_migrate.data.downtime import estimate
 from portkey_migrate.data.exports.repository import EXPORTS, LAST, OBJECTS, exports_of
 from portkey_migrate.data.exports.steps import BackUpVolume, Export
-from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.network.route_addresses import outside_addresses
 from portkey_migrate.inspection.network.routes import covers
 from portkey_migrate.inspection.nodes.k3s_servers import address_of as machine_address
 from portkey_migrate.systems.talos.private_folder import private_copy_command
@@ -40,7 +40,7 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
             f"this machine, {own_name}, becomes a Talos node. It holds the state of the migration", "run `migrate` on another computer", **values
         )
     services = context.list("source", "Service")
-    served = {address for service in services for address in (*published_addresses(service), *(value_at(service, "spec.externalIPs") or ()))}
+    served = {*outside_addresses(service) for service in services}
     if host and (host in served or any(covers(name, host) for name in host_names(context, "source", with_excluded=True))):
         return block(f"K3s serves {host}, where the exports are", fix, **values)
     place = f"the exports are on {host}" if host else "the exports are in a directory on this machine"

@@ -9,8 +9,8 @@ from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
 from portkey_migrate.data.volumes.separate_copies import is_agent_above
-from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
-from portkey_migrate.inspection.nodes.machine_data import Lister, data_folders
+from portkey_migrate.inspection.assignment.objects import Lister, Object, ObjectMeta
+from portkey_migrate.inspection.nodes.machine_data import data_folders
 from portkey_migrate.inspection.nodes.on_talos import HOSTNAME
 from portkey_migrate.inspection.nodes.placement import device_of
 from portkey_migrate.inspection.storage.folder_access import FolderAccesses

@@ -16,6 +16,7 @@ from portkey_migrate.data.relocation.folders import path_on_node
 from portkey_migrate.data.relocation.obstacles import pulls_at_each_start, reused_path_pattern
 from portkey_migrate.data.relocation.placement import node_named
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
+from portkey_migrate.inspection.network.route_addresses import outside_addresses
 from portkey_migrate.systems.kube.volume_place import place_of
 from portkey_migrate.traffic.name_servers import network_of
 from portkey_migrate.traffic.own_connection import names_of_api_servers, own_tunnel
@@ -102,5 +103,4 @@ def _ways_by_node_address(relocation: Relocation, context: Context) -> Iterator[
 def _answers_only_at(service: Object, addresses: set[str]) -> bool:
     """The address of a load balancer such as MetalLB follows the Pod. ServiceLB of K3s uses those of the nodes."""
     spec = service["spec"]
-    own = [*(spec.get("externalIPs") or ()), *(entry.get("ip") for entry in value_at(service, "status.loadBalancer.ingress") or ())]
-    return spec.get("externalTrafficPolicy") == "Local" and (spec.get("type") == "NodePort" or not addresses.isdisjoint(own))
+    return spec.get("externalTrafficPolicy") == "Local" and (spec.get("type") == "NodePort" or not addresses.isdisjoint(outside_addresses(service)))

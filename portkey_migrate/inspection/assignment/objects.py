@@ -5,7 +5,7 @@ A workload is the object at the top of a chain of owners that ends in Pods: a De
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple, Protocol, cast
 
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.cluster.programs import Entries, Program, programs_of
@@ -38,6 +38,12 @@ class ObjectMeta:
         self.namespace: str = metadata.get("namespace", "")
         self.labels: Mapping[str, str] = metadata.get("labels") or {}
         self.annotations: Mapping[str, str] = metadata.get("annotations") or {}
+
+
+class Lister(Protocol):
+    """A `Context`, or the objects of one cluster."""
+
+    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]: ...
 
 
 class ClusterObjects(Mapping[ObjectKey, Object]):

@@ -6,7 +6,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.model.relays import OF_ONE_POD
-from portkey_migrate.inspection.assignment.objects import ObjectMeta
+from portkey_migrate.inspection.assignment.objects import Lister, ObjectMeta
 
 CILIUM = "cilium"
 #: The programs that enforce NetworkPolicies, each with the names of its agent's container or image. Tetragon has an image below `cilium/` too.
@@ -35,8 +35,8 @@ def policy_enforcer(context: Context, side: str) -> str:
     return next((enforcer for enforcer, agents in ENFORCERS.items() if names.intersection(agents)), "")
 
 
-def cilium_settings(context: Context, side: str) -> Mapping[str, str]:
-    maps = (found for found in context.list(side, "ConfigMap") if ObjectMeta(found).name == "cilium-config")
+def cilium_settings(cluster: Lister, side: str = "source") -> Mapping[str, str]:
+    maps = (found for found in cluster.list(side, "ConfigMap") if ObjectMeta(found).name == "cilium-config")
     return next((found.get("data") or {} for found in maps), {})
 
 

@@ -43,6 +43,10 @@ def published_addresses(published: Mapping[str, Any] | None) -> list[str]:
     return [str(place["ip"]) for place in value_at(published, "status.loadBalancer.ingress") or [] if place.get("ip")]
 
 
+def outside_addresses(service: Manifest) -> list[str]:
+    return [*published_addresses(service), *(value_at(service, "spec.externalIPs") or ())]
+
+
 def service_of(context: Context, side: Side) -> Ref:
     """The plan's `ingress-service`."""
     return Ref(side, "Service", *context.names(side).ingress_service.split("/"))
@@ -102,7 +106,7 @@ class RouteServers:
         reported = published_addresses(route)
         if not served_by:
             return self._planned_address or next(iter(reported), "")
-        offered = [address for service in self._services_of(served_by) for address in _addresses_of(service)]
+        offered = [address for service in self._services_of(served_by) for address in outside_addresses(service)]
         found = [address for address in offered if address in reported] or offered or reported or self._reported_for_class(served_by)
         if self._planned_address in found or (not found and self._may_be_the_planned_one(served_by)):
             return self._planned_address
@@ -123,7 +127,7 @@ class RouteServers:
     def _services_of(self, served_by: str) -> list[Manifest]:
         """The Services of a controller that have an address: those that were installed together with its IngressClass."""
         if served_by not in self._services:
-            services = [service for service in self._all("Service").values() if _addresses_of(service)]
+            services = [service for service in self._all("Service").values() if outside_addresses(service)]
             if served_by in ("", TRAEFIK):
                 services = [service for service in services if is_controller_service(service, served_by or self._product)]
             else:
@@ -164,7 +168,7 @@ class RouteServers:
         if gateway is None or named:
             return next(iter(named), "")
         made_for_it = (service for service in self._all("Service").values() if _is_made_for(service, key))
-        if address := next((address for service in made_for_it for address in _addresses_of(service)), ""):
+        if address := next((address for service in made_for_it for address in outside_addresses(service)), ""):
             return address
         gateway_class = self.get(ObjectKey(GATEWAY_CLASS, "", str(value_at(gateway, "spec.gatewayClassName"))))
         return self.address(TRAEFIK) if TRAEFIK in str(value_at(gateway_class, "spec.controllerName")) else ""
@@ -173,7 +177,7 @@ class RouteServers:
         """A listener of Traefik has the port of the container, such as 8000, and its Service offers that as 80."""
         address, number, protocol = self._gateway_address(gateway), int(listener.get("port") or 0), listener["protocol"]
         if str(gateway) not in self._services:
-            self._services[str(gateway)] = [service for service in self._all("Service").values() if address in _addresses_of(service)]
+            self._services[str(gateway)] = [service for service in self._all("Service").values() if address in outside_addresses(service)]
         services = self._services[str(gateway)]
         ports = [
             (service, port)
@@ -252,10 +256,6 @@ def _class_of(route: Manifest) -> str:
 def installation_of(manifest: Manifest | None) -> str:
     release = value_at(manifest, r"metadata.annotations.meta\.helm\.sh/release-name")
     return str(value_at(manifest, r"metadata.labels.app\.kubernetes\.io/instance") or release or "")
-
-
-def _addresses_of(service: Manifest) -> list[str]:
-    return [*published_addresses(service), *(value_at(service, "spec.externalIPs") or [])]
 
 
 def _ports(service: Manifest) -> dict[str, int]:

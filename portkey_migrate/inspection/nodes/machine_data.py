@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.context import is_finished, is_node_ready
 from portkey_migrate.core.cluster.names import MADE_BY, MADE_BY_FIELD, is_copy_pod
@@ -17,8 +17,8 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Plan, value_at
 from portkey_migrate.core.model.kind_names import kind_name_of
 from portkey_migrate.core.model.relocation import FOLDER_CLAIM
-from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
-from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.assignment.objects import Lister, Object, ObjectMeta
+from portkey_migrate.inspection.network.route_addresses import outside_addresses
 from portkey_migrate.inspection.storage import longhorn
 from portkey_migrate.inspection.storage.nfs import server_of, share_of
 from portkey_migrate.systems.talos.network_services import is_address
@@ -71,10 +71,6 @@ _PLATFORM_FOLDERS = (
 _SYSTEM_ROOTS = ("", "/etc", "/usr", "/var", "/var/lib", "/var/lib/docker", "/var/lib/rancher", "/var/lib/rancher/k3s")
 _OF_LOCAL_PATH = ("helper-pod-create-", "helper-pod-delete-")  # facts/k3s#local-volumes
 _NOT_FILES = ("Socket", "CharDevice", "BlockDevice")  # types of a hostPath
-
-
-class Lister(Protocol):
-    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]: ...
 
 
 class Data(NamedTuple):
@@ -364,6 +360,6 @@ def _creators(pod: Object) -> set[tuple[str, str]]:
 
 def _is_service(service: Object, server: str, *, inside: bool) -> bool:
     """Whether an address or a name is that of a Service. `inside`: also those that only its own cluster reaches."""
-    outside = [*published_addresses(service), *(value_at(service, "spec.externalIPs") or ())]
     name = f"{ObjectMeta(service).name}.{ObjectMeta(service).namespace}"
-    return server in outside or (inside and (server in (value_at(service, "spec.clusterIP"), name) or f"{server}.".startswith(f"{name}.svc.")))
+    is_internal = server in (value_at(service, "spec.clusterIP"), name) or f"{server}.".startswith(f"{name}.svc.")
+    return server in outside_addresses(service) or (inside and is_internal)

@@ -1,16 +1,15 @@
 """The table of who writes a Secret. Copying, seeding, comparing, rolling back and rebuilding all ask here (docs/reference/secrets.md)."""
 
 import re
-from collections.abc import Sequence
 from enum import Enum, auto
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import Fields, split_path, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.kind_names import kind_name_of
-from portkey_migrate.inspection.assignment.objects import Object
+from portkey_migrate.inspection.assignment.objects import Lister, Object
 from portkey_migrate.inspection.objects.metadata import REFLECTS, Until, carried_metadata
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
@@ -54,12 +53,6 @@ WRITERS = (KUBERNETES, MIRROR, SEALED_SECRETS, EXTERNAL_SECRETS, CERT_MANAGER, O
 FROM_OTHER_OBJECTS = (MIRROR, SEALED_SECRETS, EXTERNAL_SECRETS)
 
 
-class Cluster(Protocol):
-    """A `Context`, or the objects of one cluster."""
-
-    def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]: ...
-
-
 def writer_of(setting: Object) -> Writer:
     """Of a Secret or a ConfigMap. Its metadata is enough."""
     owners = {kind_name_of(owner) for owner in setting["metadata"].get("ownerReferences") or ()}
@@ -68,7 +61,7 @@ def writer_of(setting: Object) -> Writer:
     return next(known, KUBERNETES if setting.get("type") == ACCOUNT_TOKEN else OTHER_CONTROLLER if owners else BY_HAND)
 
 
-def values_of(secret: Object, cluster: Cluster) -> Values:
+def values_of(secret: Object, cluster: Lister) -> Values:
     """Of a Secret of K3s, or of the one cluster whose objects are given."""
     writer = writer_of(secret)
     makers = external_secrets_of(ObjectKey.of(secret), cluster, "source") if writer is EXTERNAL_SECRETS else []
@@ -108,7 +101,7 @@ def original_of(mirror: Object) -> ObjectKey | None:
 # ---- External Secrets (facts/certificates-and-secrets#external-secrets) ----
 
 
-def external_secrets_of(secret: ObjectKey, cluster: Cluster, side: str) -> list[Object]:
+def external_secrets_of(secret: ObjectKey, cluster: Lister, side: str) -> list[Object]:
     """The ExternalSecrets that write a Secret."""
     try:
         makers = cluster.list(side, EXTERNAL_SECRET, secret.namespace)

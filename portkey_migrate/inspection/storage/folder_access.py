@@ -14,8 +14,8 @@ from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.relocation import FOLDER_CLAIM
-from portkey_migrate.inspection.assignment.objects import Object
-from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, NFS, Lister, MachineData, PodOwner, data_folders
+from portkey_migrate.inspection.assignment.objects import Lister, Object
+from portkey_migrate.inspection.nodes.machine_data import CLAIMS, HOST_PATHS, NFS, MachineData, PodOwner, data_folders
 from portkey_migrate.inspection.storage.nfs import can_write, is_provisioner, is_smb, server_of, share_of
 from portkey_migrate.systems.kube.volume_place import path_of
 

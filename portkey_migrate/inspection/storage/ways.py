@@ -10,8 +10,8 @@ from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.known_products import of_driver
 from portkey_migrate.core.model.ways import COPY, REBIND, REMOUNT
-from portkey_migrate.inspection.assignment.objects import Object
-from portkey_migrate.inspection.nodes.machine_data import Data, Lister, MachineData
+from portkey_migrate.inspection.assignment.objects import Lister, Object
+from portkey_migrate.inspection.nodes.machine_data import Data, MachineData
 from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.inspection.storage.nfs import is_smb, share_of
 from portkey_migrate.systems.kube.volume_place import path_of

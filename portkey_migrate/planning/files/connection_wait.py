@@ -14,7 +14,6 @@ from portkey_migrate.core.text import as_in_a_plan, duration
 from portkey_migrate.core.yaml_writer import entry
 from portkey_migrate.data.downtime import ATTACHMENT, PROMOTION, STOP_AND_ROUTE, seconds_to_start
 from portkey_migrate.inspection.assignment.assignment import Assignment
-from portkey_migrate.inspection.assignment.objects import CLAIM, Object
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.apps import FoundApp
 
@@ -26,7 +25,7 @@ _MARGIN = 1.5
 
 def connection_wait_lines(home: Home) -> list[str]:
     """The lines for migration.yaml. There are none if no connection will wait for a stopped app."""
-    attached = _attached_claims(home)
+    attached = {value_at(attachment, "spec.source.persistentVolumeName") for attachment in home.source.all("VolumeAttachment")}
     restarts = {
         app.name: _seconds_down(home.assignment, app, attached)
         for app in home.apps
@@ -40,18 +39,11 @@ def connection_wait_lines(home: Home) -> list[str]:
     return [entry("connection-wait", as_in_a_plan(wait), reason), ""]
 
 
-def _attached_claims(home: Home) -> set[tuple[str, str]]:
-    """The namespace and name of each claim whose volume is attached to a node of K3s."""
-    volumes = {value_at(attachment, "spec.source.persistentVolumeName") for attachment in home.source.all("VolumeAttachment")}
-    claims = (claim["metadata"] for claim in home.source.all(CLAIM) if value_at(claim, "spec.volumeName") in volumes)
-    return {(claim["namespace"], claim["name"]) for claim in claims}
-
-
-def _seconds_down(assignment: Assignment, app: FoundApp, attached: Collection[tuple[str, str]]) -> float:
-    """Its workloads restart one after the other, and its volumes attach side by side."""
+def _seconds_down(assignment: Assignment, app: FoundApp, attached: Collection[str]) -> float:
+    """Its workloads restart one after the other, and its volumes attach side by side. `attached`: the PersistentVolumes on nodes of K3s."""
     is_sealed = any(sealed_servers(assignment, app.name))
     restarts = sum(_seconds_to_restart(assignment, workload, is_sealed=is_sealed) for workload in app.workloads)
-    attaches = any((claim.namespace, claim.name) in attached for claim in app.claims)
+    attaches = any(value_at(assignment.objects[claim.key], "spec.volumeName") in attached for claim in app.claims)
     return STOP_AND_ROUTE + restarts + (ATTACHMENT if attaches else 0.0)
 
 
@@ -59,9 +51,7 @@ def _seconds_to_restart(assignment: Assignment, workload: ObjectKey, *, is_seale
     """The stop and the start of a workload. The delays of its probes count too, because a Pod may no longer show how long its start took."""
     if workload.kind == "CronJob":
         return 0.0
-    containers: list[Object] = []
-    for template in assignment.pods_of(workload):
-        containers += template.spec.get("containers") or ()
+    containers = [program.spec for program in assignment.programs_of(workload) if not program.is_init]
     pods = [assignment.objects[key] for key in assignment.index.children.get(workload, ()) if key.kind == "Pod"]
     measured = None if is_sealed else seconds_to_start(pods)  # a sealed app has waited for its owner
     start = max([measured or 0.0, *map(_delay_of_probes, containers)])

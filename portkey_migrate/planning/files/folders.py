@@ -7,7 +7,6 @@ from typing import NamedTuple
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App
-from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, DISK, REPLICATE, VolumeSettings, way_of_folder
 from portkey_migrate.core.plan.loader import BY_VOLUMES
 from portkey_migrate.core.sizes import GIB
@@ -16,7 +15,6 @@ from portkey_migrate.core.yaml_writer import entry, one_of
 from portkey_migrate.data.discovery import pod_specs, volume_of
 from portkey_migrate.data.disks.discovery import lasting_obstacles
 from portkey_migrate.data.volumes.node_folders import read_node_folders
-from portkey_migrate.inspection.assignment.objects import CLAIM
 from portkey_migrate.inspection.nodes.on_talos import named_nodes
 from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.planning.home import Home
@@ -58,7 +56,7 @@ def method_line(home: Home, app: FoundApp) -> str:
     """The method follows from the ways if those can leave nothing to copy."""
     proposal = home.proposals[app.name]
     on_disks = {name: VolumeSettings(DISK) for name, choice in _choices(home, app).items() if DISK in choice.ways}
-    copied = {*app.folders, *(f"{claim.namespace}/{claim.name}" for claim in app.claims if claim.way in (COPY, REPLICATE))}
+    copied = {*app.folders, *(claim.mount.name for claim in app.claims if claim.mount.way in (COPY, REPLICATE))}
     if on_disks and all(way_of_folder(name, on_disks) == DISK for name in copied.difference(proposal.uncopied_folders)):
         return entry("method", BY_VOLUMES, "copy if a way below is `copy`, else handover")
     return entry("method", proposal.method)
@@ -74,11 +72,11 @@ def large_folders(home: Home, app: FoundApp) -> Iterator[LargeFolder]:
     for folder in folders:
         if not any(folder.startswith(f"{other}/") for other in folders):
             yield LargeFolder(folder, folder, _node_of_folder(home, folder))
-    for claim in (claim for claim in app.claims if claim.way == COPY and quantity(claim.size) >= _LARGE):
-        volume = volume_of(home.assignment, ObjectKey(CLAIM, claim.namespace, claim.name))
+    for claim in (claim for claim in app.claims if claim.mount.way == COPY and quantity(claim.mount.size) >= _LARGE):
+        volume = volume_of(home.assignment, claim.key)
         if (path := path_of(volume)) and not _ON_SYSTEM_DISK.match(path) and not home.ways.claims_with_the_same_files(volume):
-            nodes = [claim.node] if claim.node else app.nodes or [machine.name for machine in home.machines]
-            yield LargeFolder(f"{claim.namespace}/{claim.name}", path, nodes[0] if len(nodes) == 1 else "")
+            nodes = [claim.mount.node] if claim.mount.node else app.nodes or [machine.name for machine in home.machines]
+            yield LargeFolder(claim.mount.name, path, nodes[0] if len(nodes) == 1 else "")
 
 
 def _node_of_folder(home: Home, folder: str) -> str:

@@ -250,9 +250,7 @@ def _apps_for_dns(home: Home) -> list[str]:
 
 def _apps_for_logins(home: Home) -> list[str]:
     """The login servers, after the apps that they need. Without its server, a route does not answer as it did on K3s."""
-    servers: set[str] = set()
-    for app in home.apps:
-        servers.update(_login_servers(app.name, home))
+    servers = {*_login_servers(app.name, home) for app in home.apps}
     return _after_their_needs(sorted(servers), home)
 
 

@@ -254,7 +254,7 @@ class SimulatedUse:
         deployed = self._deployed(app)
         by_hand = [key for key in keys if self._is_by_hand(key, app)]
         mounted = [claim for claims in self._claims_of_pods(app) for claim in claims]
-        sizes = [int(quantity(claim.size)) for claim in found.claims if claim.way == COPY]
+        sizes = [int(quantity(claim.mount.size)) for claim in found.claims if claim.mount.way == COPY]
         machines = {data.mount.name: data.machine for data in self._home.local_data if data.app == app.name and data.is_claim}
         return {
             "namespaces": list(app.namespaces),

@@ -13,6 +13,7 @@ from typing import Any
 from portkey_migrate.core.cluster.names import ARGOCD, CEPH_RBD, FLUX, LOCAL_PATH
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.yaml_writer import entry, value
+from portkey_migrate.inspection.nodes.k3s_servers import address_of
 from portkey_migrate.inspection.nodes.placement import quantity
 from portkey_migrate.inspection.storage.ways import NFS
 from portkey_migrate.planning.files.phases import phases
@@ -143,7 +144,7 @@ def _nodes(home: Home, side: str) -> dict[str, Any]:
     servers = {one.name for one in home.machines if one.server}
     out = {}
     for node in contents.all("Node"):
-        address = next((one["address"] for one in value_at(node, "status.addresses") or [] if one.get("type") == "InternalIP"), "")
+        address = address_of(node)
         size = value_at(node, "status.allocatable") or {}
         name = str(node["metadata"]["name"])
         agent = {"agent": True} if side == "source" and servers and name not in servers else {}

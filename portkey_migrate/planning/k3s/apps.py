@@ -12,12 +12,12 @@ from portkey_migrate.data.backup_tools.coverage import Coverage
 from portkey_migrate.data.backup_tools.tools import coverage_by_claim
 from portkey_migrate.data.discovery import Mount, pod_specs, volume_of
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.inspection.assignment.objects import ClusterObjects, Object, ObjectMeta
+from portkey_migrate.inspection.assignment.objects import ClusterObjects, ObjectMeta
 from portkey_migrate.inspection.assignment.selection import Selecting, selectors_by_name
-from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.network.route_addresses import outside_addresses, published_addresses
 from portkey_migrate.inspection.network.routes import Backend, rules_of
 from portkey_migrate.inspection.nodes.devices import has_portable_device
-from portkey_migrate.traffic.addresses.pools import can_move, external_ips
+from portkey_migrate.traffic.addresses.pools import can_move
 
 _Backups = Mapping[str, Sequence[Coverage]]  # by claim
 
@@ -30,15 +30,11 @@ _NOT_HTTP_NAMES = frozenset({"mqtt", "mqtts", "dns", "ldap", "ldaps", "smtp", "p
 class Claim:
     """A PersistentVolumeClaim of an app."""
 
-    namespace: str
-    name: str
-    storage: str  # see `ways.storage_of`
-    size: str
-    node: str = ""  # the only node that has the data
-    deletes: bool = False  # the data is deleted with the claim
-    backed_up: bool = False
-    way: str = ""
-    failing_jobs: tuple[str, ...] = ()  # that should back it up
+    key: ObjectKey
+    mount: Mount
+    deletes: bool  # the data is deleted with the claim
+    backed_up: bool
+    failing_jobs: tuple[str, ...]  # that should back it up
 
 
 @dataclass(frozen=True)
@@ -59,14 +55,10 @@ class FoundApp:
     installed: bool = False  # Talos has it from elsewhere, with 0 replicas
 
     @property
-    def namespaces(self) -> tuple[str, ...]:
-        return tuple(dict.fromkeys(key.namespace for key in self.workloads))
-
-    @property
     def claims_without_backup(self) -> list[Claim]:
         """A file server has backups of its own, so a share counts only if nothing of the app is saved. `backup-is-fresh` does the same."""
         unsaved = [claim for claim in self.claims if not claim.backed_up]
-        return unsaved if len(unsaved) == len(self.claims) else [claim for claim in unsaved if claim.way != REMOUNT]
+        return unsaved if len(unsaved) == len(self.claims) else [claim for claim in unsaved if claim.mount.way != REMOUNT]
 
     @property
     def has_alertmanager(self) -> bool:
@@ -83,7 +75,7 @@ def describe_apps(assignment: Assignment, mounts: Sequence[Mount], gitops: str) 
 
 def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], selecting: Selecting, backups: _Backups) -> FoundApp:
     called = (assignment.places[service].apps for workload in app.workloads for service in assignment.calls_of(workload))
-    addresses = (address for key in app.of_kind("Service") for address in _addresses(assignment.objects[key]))
+    addresses = [*outside_addresses(assignment.objects[key]) for key in app.of_kind("Service")]
     own_services = [key for key in app.owned if key.kind == "Service"]
     return FoundApp(
         name=app.name,
@@ -100,10 +92,6 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
     )
 
 
-def _addresses(service: Object) -> list[str]:
-    return [*published_addresses(service), *external_ips(service)]
-
-
 def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], backups: _Backups) -> Iterator[Claim]:
     by_name = {mount.name: mount for mount in mounts}
     for key in app.claims:
@@ -113,7 +101,7 @@ def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], b
             coverages = backups.get(mount.name, ())
             is_saved = any(coverage.last for coverage in coverages)
             failing = tuple(coverage.failing_job for coverage in coverages if coverage.failing_job)
-            yield Claim(key.namespace, key.name, mount.storage, mount.size, mount.node, deletes, is_saved, mount.way, failing)
+            yield Claim(key, mount, deletes, is_saved, failing)
 
 
 def _hosts(app: AssignedApp, assignment: Assignment) -> Iterator[tuple[str, str | None]]:

@@ -101,9 +101,7 @@ def _repelling_pods(users: Sequence[Object], pods: Sequence[Object]) -> list[Obj
 
 
 def _pulls_without_dns(assignment: Assignment, app: str, specs: Sequence[Object]) -> bool:
-    ports: list[Object] = []
-    for key in assignment.apps[app].of_kind("Service"):
-        ports += value_at(assignment.objects[key], "spec.ports") or ()
+    ports = [*(value_at(assignment.objects[key], "spec.ports") or ()) for key in assignment.apps[app].of_kind("Service")]
     return any(port["port"] == _DNS_PORT for port in ports) and any(map(pulls_at_each_start, specs))
 
 

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.boards import BOARDS, Board, board_of, needs_overlay
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
-from portkey_migrate.inspection.nodes.k3s_servers import is_server
+from portkey_migrate.inspection.nodes.k3s_servers import ETCD, address_of, is_server
 from portkey_migrate.planning.k3s.apps import FoundApp
 from portkey_migrate.planning.k3s.machine_facts import MachineFacts
 from portkey_migrate.systems.k3s.hardware import TUNNELS, ipv4_addresses
@@ -114,12 +114,11 @@ def machine_of(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[s
     devices = [key for key in value_at(node, "status.allocatable") or {} if not key.startswith(_COMMON)]
     devices += [f"the only node for {app.name}" for app in apps if app.nodes == (name,)]
     devices += [f"{key}: {device}" for key, device in config.items() if _DEVICE_KEY.fullmatch(key)]
-    addresses = (str(entry["address"]) for entry in value_at(node, "status.addresses") or [] if entry.get("type") == "InternalIP")
     return Machine(
         name=name,
-        address=next(addresses, ""),
+        address=address_of(node),
         server=is_server(node),
-        etcd="node-role.kubernetes.io/etcd" in ObjectMeta(node).labels,
+        etcd=ETCD in ObjectMeta(node).labels,
         devices=tuple(devices),
         vm=int(vm.get("id", 0)),
         host=str(vm.get("host", "")),

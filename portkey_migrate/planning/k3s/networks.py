@@ -1,6 +1,6 @@
 """The Pod and Service networks of a new Talos: those of K3s, so that each setting that names them stays right."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network
 from typing import NamedTuple
 
@@ -8,6 +8,7 @@ from portkey_migrate.core.cluster.named_addresses import networks_in
 from portkey_migrate.core.model import value_at
 from portkey_migrate.inspection.assignment.objects import Object, short_kind
 from portkey_migrate.inspection.network.cluster_networks import networks_of_nodes, service_network, widened
+from portkey_migrate.inspection.network.plugins import cilium_settings
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.planning.k3s.contents import Contents
 from portkey_migrate.systems.k3s.node_options import options_of
@@ -31,11 +32,6 @@ class Networks(NamedTuple):
 class Choice(NamedTuple):
     network: IPv4Network
     why_other: str = ""  # why it is not that of K3s
-
-
-def cilium_settings(cluster: Contents) -> Mapping[str, str]:
-    """The ConfigMap `cilium-config`. It is empty without Cilium."""
-    return next((found.get("data") or {} for found in cluster.all("ConfigMap") if found["metadata"]["name"] == "cilium-config"), {})
 
 
 def networks_of(cluster: Contents) -> Networks:

@@ -41,9 +41,7 @@ def propose_methods(assignment: Assignment, target_drivers: Collection[str] | No
 
 def _without_workloads(app: AssignedApp, assignment: Assignment) -> Proposal:
     """Nothing of such an app stops on K3s, so a soak would show nothing."""
-    destinations: set[str] = set()
-    for service in app.of_kind("Service"):
-        destinations.update(assignment.external.destinations(service))
+    destinations = {*assignment.external.destinations(service) for service in app.of_kind("Service")}
     nodes = [ObjectMeta(node).name for node in assignment.index.list("source", "Node") if destinations & {ObjectMeta(node).name, address_of(node)}]
     if nodes:
         reason = f"no workload; it points to the node {listed(nodes)}. A program outside K3s stops when its node is converted to Talos"

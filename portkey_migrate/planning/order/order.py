@@ -49,7 +49,7 @@ def search_for(
     def risk(app: FoundApp) -> tuple[object, ...]:
         """Passwords and home automation come after the other apps, and tunnels last, because all users can depend on them."""
         method = methods[app.name]
-        size = sum(quantity(claim.size) for claim in app.claims)
+        size = sum(quantity(claim.mount.size) for claim in app.claims)
         turn = turns_by_needs[app.name], is_critical(assignment.apps[app.name], assignment)
         return turn, method == "singleton", method != "stateless", bool(proposals[app.name].databases), bool(app.nodes or app.folders), size, app.name
 

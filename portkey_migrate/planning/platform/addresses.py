@@ -1,6 +1,7 @@
 """The settings of Cilium with which the Services of a home keep their addresses, if everything moves at once."""
 
 from collections import Counter
+from itertools import chain
 
 from portkey_migrate.core.cluster.load_balancer_classes import private_class
 from portkey_migrate.core.model.changes import ObjectKey
@@ -18,13 +19,9 @@ defaultLBServiceIPAM: nodeipam
 """
 
 
-def _replaces_k3s(home: Home) -> bool:
-    return home.all_at_once and home.converts_machines
-
-
 def of_machines(home: Home) -> set[str]:
     """The addresses that machines have on both systems, while the clusters never run together."""
-    return pools.addresses_of_machines(home.assignment) if _replaces_k3s(home) else set()
+    return pools.addresses_of_machines(home.assignment) if home.all_at_once and home.converts_machines else set()
 
 
 def _published(home: Home) -> dict[ObjectKey, list[str]]:
@@ -46,16 +43,13 @@ def serves_at_nodes(home: Home) -> bool:
 
 
 def _moving(home: Home) -> set[ObjectKey]:
-    installed = {app.name for app in home.apps if app.installed}
-    return {key for key in _published(home) if moves_with_its_app(key, home.assignment, installed)}
+    return {key for key in _published(home) if moves_with_its_app(key, home.assignment, home.installed_apps)}
 
 
 def reserved(home: Home) -> dict[ObjectKey, str]:
     """The Services that have one address alone, which no move of an app brings: those of the ingress and of other components."""
     published = _published(home)
-    holders = Counter[str]()
-    for addresses in published.values():
-        holders.update(addresses)
+    holders = Counter(chain.from_iterable(published.values()))
     free = {address for address, number in holders.items() if number == 1}.difference(of_machines(home), home.api_addresses)
     moving = _moving(home)
     return {key: addresses[0] for key, addresses in published.items() if key not in moving and len(addresses) == 1 and addresses[0] in free}

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 from portkey_migrate.core.model import flatten
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.known_products import products_of_kind
+from portkey_migrate.inspection.assignment.objects import is_custom
 from portkey_migrate.inspection.network.routes import GATEWAY_API
 from portkey_migrate.inspection.objects.object_rules import in_order
 from portkey_migrate.inspection.platform.fates import DEFINITION
@@ -29,7 +29,7 @@ def definitions(home: Home) -> list[ObjectKey]:
     """The CRDs of the kinds that each release has on K3s, unless a release before it brings them. Rook gets no pools."""
     index = home.assignment.index
     releases = charts.releases(home)
-    custom = (key for key in index.keys if releases and key not in index.owners and not is_kubernetes_group(group_and_kind(key.kind)[0]))
+    custom = (key for key in index.keys if releases and key not in index.owners and is_custom(key))
     used = {(deployer_of(key, home), key.kind) for key in custom if key.kind == rook.CLUSTER or not key.kind.endswith(rook.GROUP)}
     needed: set[ObjectKey] = set()
     for place, release in enumerate(releases):

@@ -96,8 +96,7 @@ def _helm(release: Release) -> list[str]:
         chart = [release.chart, "--repo", release.repository, "--version", release.published_version]
     layers = [*(f"{{repo}}/{file}" for file in release.files), *([f"k3s:{release.origin}"] if release.origin else [])]
     options = ["--namespace", release.namespace, "--create-namespace"]
-    for layer in layers:
-        options += ["--values", layer]
+    options += [*("--values", layer) for layer in layers]
     if release.folder or (release.origin is not None and release.origin.kind == "Application"):
         options.append("--take-ownership")  # an earlier task can copy an object of the chart, and Argo CD marks none for Helm
     return ["helm", "upgrade", "--install", release.name, *chart, *options, "--kube-context", "{target}"]

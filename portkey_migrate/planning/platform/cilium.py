@@ -8,15 +8,15 @@ from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.text import listed
-from portkey_migrate.core.yaml_writer import entry
+from portkey_migrate.core.yaml_writer import entry, typed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.network.encryption import encryption_of, value_that_encrypts
+from portkey_migrate.inspection.network.plugins import cilium_settings
 from portkey_migrate.inspection.network.route_addresses import GATEWAY, is_served_by_cilium
 from portkey_migrate.inspection.network.routes import GATEWAY_API
 from portkey_migrate.inspection.platform.fates import DEFINITION
 from portkey_migrate.inspection.workloads.known_programs import VPN
 from portkey_migrate.planning.home import Home
-from portkey_migrate.planning.k3s.networks import cilium_settings
 from portkey_migrate.planning.platform.addresses import serves_at_nodes
 from portkey_migrate.systems.cilium import SERVES_GATEWAYS, USUAL_NODE_PORTS
 from portkey_migrate.traffic.addresses.closed_ports import ports_of_nodes, value_that_opens
@@ -70,19 +70,13 @@ _FOR_FORWARDERS = "bpf-lb-sock-hostns-only"
 _FORWARDS = re.compile(f"{VPN}|istio/|linkerd/|kubevirt/")
 
 
-def _typed(text: str) -> bool | int | str:
-    if text in ("true", "false"):
-        return text == "true"
-    return int(text) if text.isdigit() else text
-
-
 def values_of_the_home(home: Home) -> str:
     """The text of talos/cilium.yaml."""
     settings = cilium_settings(home.source)
     lines = []
     if gateways(home):
         lines += ["gatewayAPI: # as on K3s", "  enabled: true", '  gatewayClass: { create: "false" } # a task copies the GatewayClasses from K3s']
-        lines += [f"  {entry(name, _typed(settings[key]))}" for key, name in _GATEWAY_VALUES.items() if settings.get(key)]
+        lines += [f"  {entry(name, typed(settings[key]))}" for key, name in _GATEWAY_VALUES.items() if settings.get(key)]
     lines += _features(home)
     if protocol := encryption_of(home.source.all("Node"), settings):
         lines.append(f"{value_that_encrypts(settings)} # K3s uses {protocol} between its nodes")
@@ -99,7 +93,7 @@ def _features(home: Home) -> Iterator[str]:
     for value in (value for key, value in _CARRIED.items() if settings.get(key) == "true"):
         yield from (f"{value}: # as on K3s", "  enabled: true")
         if value == "ingressController":
-            yield from (f"  {entry(name, _typed(settings[key]))}" for key, name in _INGRESS_VALUES.items() if settings.get(key))
+            yield from (f"  {entry(name, typed(settings[key]))}" for key, name in _INGRESS_VALUES.items() if settings.get(key))
             its_class = home.assignment.objects.get(ObjectKey("IngressClass", "", "cilium"), {"metadata": {}})
             if ObjectMeta(its_class).annotations.get("ingressclass.kubernetes.io/is-default-class") == "true":
                 yield "  default: true"

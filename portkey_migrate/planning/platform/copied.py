@@ -28,9 +28,8 @@ _OF_A_CONTROLLER = {"traefik": OF_TRAEFIK, "ingress-nginx": "nginx.ingress.kuber
 def fates(home: Home) -> Fates:
     """The fates if the owner carries each component."""
     cilium = [Task("install-cilium", "run")] if home.converts_machines else []
-    installed = {app.name for app in home.apps if app.installed}
     tasks = [*cilium, *charts.planned_tasks(home), Task(COPY_WHAT_ACTS_OUTSIDE, COPY_WHAT_ACTS_OUTSIDE)]
-    terms = Terms(tasks, installed_apps=installed, on_talos=home.on_talos.cluster, moves_at_once=home.all_at_once)
+    terms = Terms(tasks, installed_apps=home.installed_apps, on_talos=home.on_talos.cluster, moves_at_once=home.all_at_once)
     terms = replace(terms, left=[*left_by_init(home, terms)])
     first = Fates(home.assignment, terms)
     reasons = {key.as_in_plans: reason for key in first.candidates if (reason := _reason_against(key, first, home))}

@@ -43,9 +43,9 @@ def _takes_over(home: Home) -> bool:
 
 @once_per_home
 def _folder(home: Home) -> TalosFolder | None:
-    installed = {app.name for app in home.apps if app.installed}
     fates = copied.fates(home) if copied.has_task(home) else None
-    request = FolderRequest(home.assignment, home.on_talos.cluster, PlatformNames(), installed, tasks=copied.planned_tasks(home), fates=fates)
+    tasks = copied.planned_tasks(home)
+    request = FolderRequest(home.assignment, home.on_talos.cluster, PlatformNames(), home.installed_apps, tasks=tasks, fates=fates)
     return GITOPS_ENGINES[home.products[1].gitops]("target").folder(request)
 
 
@@ -54,7 +54,7 @@ def tasks_before_apps(home: Home) -> Iterator[Item]:
     target = home.products[1]
     if target.gitops == "none":
         return
-    applications = applications_of_apps(home.assignment, {app.name for app in home.apps if app.installed})
+    applications = applications_of_apps(home.assignment, home.installed_apps)
     if target.gitops == ARGOCD and (applications or _takes_over(home)):
         yield Item({"task": COPY_APPLICATIONS}, "Argo CD on Talos syncs none of them before `migrate` moves it")
         copies = (key for key in applications if key not in home.on_talos.cluster)

@@ -6,6 +6,7 @@ from typing import Any
 from portkey_migrate.core.model import flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import numbers
+from portkey_migrate.core.yaml_writer import typed
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
 from portkey_migrate.inspection.storage import longhorn_settings as names
 from portkey_migrate.planning.home import Home
@@ -33,7 +34,7 @@ def longhorn_values(release: Release, home: Home) -> Iterator[tuple[str, Any, st
         for setting, wanted in (names.stated_settings(home.source.cluster) | needed).items():
             path = prefix + _path(setting, release)
             if setting in names.DEFAULTS and not _is_same(wanted, names.DEFAULTS[setting] if values.get(path) is None else values[path]):
-                yield path, _typed(wanted), _REASONS[setting] if setting in needed else "as on K3s"
+                yield path, typed(wanted), _REASONS[setting] if setting in needed else "as on K3s"
         for path in (prefix + path for path in _DELETE_ORPHANS if home.longhorn_disks.has_kept_disks):
             yield from [(path, None, "a rollback may need the replicas from K3s")] if values.get(path) else ()
 
@@ -54,7 +55,3 @@ def _path(setting: str, release: Release) -> str:
 
 def _is_same(setting: str, value: Any) -> bool:
     return setting.rstrip("/") == names.as_text(value).rstrip("/")
-
-
-def _typed(text: str) -> Any:
-    return int(text) if text.isdecimal() else {"true": True, "false": False}.get(text, text)

@@ -7,16 +7,15 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import Object
-from portkey_migrate.inspection.network.route_addresses import GATEWAY, published_addresses
+from portkey_migrate.inspection.network.route_addresses import GATEWAY, outside_addresses
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.products import ingress_services
 from portkey_migrate.planning.platform.releases import Release, deployer_of
 from portkey_migrate.systems.helm import texts_in
-from portkey_migrate.traffic.addresses.pools import external_ips
 
 
 def _reached_at(service: Object) -> list[str]:
-    if addresses := [*published_addresses(service), *external_ips(service)]:
+    if addresses := outside_addresses(service):
         return addresses
     ports = service["spec"].get("ports") if value_at(service, "spec.type") == "NodePort" else None
     return [f"node port {port['nodePort']}" for port in ports or () if port.get("nodePort")]

@@ -39,10 +39,8 @@ class FreeRanges:
         self._of_machines = next((first for first, _ in machines), None)
         self._used = [*machines, *(found for pool in _pools_of_k3s(home) for found in ranges_of(pool.manifest))]
         gateways = (gateway(machine.facts.hardware, machine.address) for machine in home.machines)
-        for address in (*home.api_addresses, *gateways):
-            self._used += address_range([address])
-        for service in home.source.all("Service"):
-            self._used += address_range(published_addresses(service))
+        self._used += [*address_range([address]) for address in (*home.api_addresses, *gateways)]
+        self._used += [*address_range(published_addresses(service)) for service in home.source.all("Service")]
 
     def take(self, near: IPv4Address | None = None) -> tuple[str, str] | None:
         """A range in the network of an address, or else in that of the machines. None: there is none, or no network is known."""

@@ -6,7 +6,7 @@ from typing import Any, Literal, TypedDict
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import value as written
 from portkey_migrate.planning.replanning.parts import is_question
-from portkey_migrate.planning.replanning.phase_texts import PhaseText, subject_of
+from portkey_migrate.planning.replanning.phase_texts import PhaseText, tasks_in
 from portkey_migrate.planning.replanning.versions import Version
 
 _SHOWN = 12  # subjects of a phase
@@ -25,17 +25,12 @@ def differences(old: Version, new: Version, phases: Sequence[PhaseText]) -> list
     for path, part in new.shared.items():
         found += _of_values("", old.shared[path].value, part.value)
     found += _of_phases(old.phases, new.phases, [phase.name for phase in phases])
-    old_tasks, new_tasks = (_tasks(version) for version in (old, new))
+    old_tasks, new_tasks = (tasks_in(version.phases) for version in (old, new))
     for subject in (subject for subject in new_tasks if subject in old_tasks):
-        found += _of_values(subject, old_tasks[subject], new_tasks[subject])
+        found += _of_values(subject, old_tasks[subject].value, new_tasks[subject].value)
     for path in sorted(path for path in {*old.texts, *new.texts} if not path.startswith("phases/") and old.texts.get(path) != new.texts.get(path)):
         found.append(Difference(action="add" if path not in old.texts else "change" if path in new.texts else "remove", place=path, detail=""))
     return found
-
-
-def _tasks(version: Version) -> dict[str, Any]:
-    values = [row.value for phase in version.phases for row in phase.rows]
-    return {subject_of(value): value for value in values if subject_of(value).startswith("task/")}
 
 
 def _of_values(place: str, old: Any, new: Any) -> Iterator[Difference]:

@@ -3,14 +3,13 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from itertools import chain
 
 from portkey_migrate.apps.gitops.folder import HEADER
 from portkey_migrate.core.model import value_at
 from portkey_migrate.planning.replanning.merging import Merge
 from portkey_migrate.planning.replanning.own_layout import OwnLayout
 from portkey_migrate.planning.replanning.parts import Part
-from portkey_migrate.planning.replanning.phase_texts import PhaseText, by_stem, subject_of, subjects_in, with_phases
+from portkey_migrate.planning.replanning.phase_texts import PhaseText, by_stem, subject_of, subjects_in, tasks_in, with_phases
 from portkey_migrate.planning.replanning.versions import APPS, MIGRATION, Version, Versions
 from portkey_migrate.planning.replanning.weaving import woven
 
@@ -74,7 +73,7 @@ class Draft:
         """Each task that `init` may change, add or remove. None: the new plan lacks it."""
         if self.versions.is_under_way:
             return {}
-        wrote, owners, proposed = (_tasks_of(version.phases) for version in (self.versions.wrote, self.versions.owners, self.proposed))
+        wrote, owners, proposed = (tasks_in(version.phases) for version in (self.versions.wrote, self.versions.owners, self.proposed))
         fixed = {*self.versions.begun, *(subjects_in(self.versions.owners.phases) - owners.keys())}
         relocated = {_relocated_app(row) for subject, row in owners.items() if subject in self.versions.begun}
         tasks = {}
@@ -122,7 +121,7 @@ class Draft:
 
     def _in_proposed_order(self, owners: Sequence[PhaseText], proposed: Sequence[PhaseText]) -> list[PhaseText]:
         phases = [phase.only(self.versions.begun.__contains__) for phase in owners[: len(self.versions.begun_phases)]]
-        moved = {task for task, row in _tasks_of(owners).items() if task in self._layout.moved_tasks and not _relocated_app(row)}
+        moved = {task for task, row in tasks_in(owners).items() if task in self._layout.moved_tasks and not _relocated_app(row)}
         later = [phase.only(lambda subject: subject not in moved) for phase in self._layout.with_comments(proposed) if phase.rows]
         if phases and later and self._continues(phases[-1], later[0]):
             phases[-1] = replace(phases[-1], rows=[*phases[-1].rows, *later.pop(0).rows])
@@ -151,12 +150,6 @@ def _with_owners_keys(phases: Sequence[PhaseText], owners: Sequence[PhaseText], 
 
 def _moved(phase: PhaseText) -> list[str]:
     return [subject for subject in phase.subjects if not subject.startswith("task/")]
-
-
-def _tasks_of(phases: Sequence[PhaseText]) -> dict[str, Part]:
-    """The tasks that have a row of their own."""
-    rows = chain.from_iterable(phase.rows for phase in phases)
-    return {subject: row for row in rows if (subject := subject_of(row.value)).startswith("task/")}
 
 
 def _relocated_app(task: Part) -> str:

@@ -7,7 +7,7 @@ from functools import cached_property
 from itertools import chain, product
 
 from portkey_migrate.planning.replanning.parts import Part
-from portkey_migrate.planning.replanning.phase_texts import PhaseText, subjects_in, subjects_of
+from portkey_migrate.planning.replanning.phase_texts import PhaseText, rows_in, subjects_in, subjects_of
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ class OwnLayout:
     def with_comments(self, phases: Sequence[PhaseText]) -> list[PhaseText]:
         """Proposed phases with the owner's comments at their apps and nodes."""
         waiting = [*self._commented_rows()]
-        values = [row.value for row in _rows(phases)]
+        values = [row.value for row in rows_in(phases)]
         result = []
         for phase in phases:
             rows = []
@@ -56,18 +56,14 @@ class OwnLayout:
 
     def _commented_rows(self) -> Iterator[Part]:
         """A comment of `init` is none of the owner's."""
-        written = {comment for row in _rows(self.wrote) for comment in _comments(row)}
-        for row in _rows(self.owners):
+        written = {comment for row in rows_in(self.wrote) for comment in _comments(row)}
+        for row in rows_in(self.owners):
             if not subjects_of(row)[0].startswith("task/") and {*_comments(row)} - written:
                 yield row
 
 
 def _likeness(own: PhaseText, written: PhaseText) -> tuple[bool, int]:
     return own.stem == written.stem, len({*own.subjects} & {*written.subjects})
-
-
-def _rows(phases: Sequence[PhaseText]) -> Iterator[Part]:
-    return chain.from_iterable(phase.rows for phase in phases)
 
 
 def _comments(row: Part) -> list[str]:

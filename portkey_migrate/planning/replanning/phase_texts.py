@@ -118,5 +118,14 @@ def _renamed(text: str, names: Mapping[str, str]) -> str:
     return _PHASE.sub(lambda match: f"phase/{names.get(match[1]) or match[1]}", text)
 
 
+def rows_in(phases: Iterable[PhaseText]) -> list[Part]:
+    return [*phase.rows for phase in phases]
+
+
+def tasks_in(phases: Iterable[PhaseText]) -> dict[str, Part]:
+    """The tasks that have a row of their own."""
+    return {subject: row for row in rows_in(phases) if (subject := subject_of(row.value)).startswith("task/")}
+
+
 def subjects_in(phases: Iterable[PhaseText]) -> set[str]:
     return {*chain.from_iterable(phase.subjects for phase in phases)}

@@ -6,8 +6,9 @@ from typing import NamedTuple
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group, is_prerelease
+from portkey_migrate.core.model.kind_names import is_prerelease
 from portkey_migrate.core.text import listed
+from portkey_migrate.inspection.assignment.objects import is_custom
 from portkey_migrate.inspection.nodes.devices import NVIDIA_LABEL
 from portkey_migrate.machines.talos import links, options, token_signing
 from portkey_migrate.planning.home import Home, once_per_home
@@ -67,15 +68,13 @@ def patches_of_all(home: Home) -> list[Patch]:
 @once_per_home
 def _needs_the_gates_of_k3s(home: Home) -> bool:
     """Whether K3s has an object of a gated kind, and Talos gets the same version of Kubernetes."""
-    built_in = (found for key, found in home.source.cluster.items() if is_kubernetes_group(group_and_kind(key.kind)[0]))
+    built_in = (found for key, found in home.source.cluster.items() if not is_custom(key))
     return kubernetes_for_talos(home)[1] == AS_ON_K3S and any(is_prerelease(found["apiVersion"]) for found in built_in)
 
 
 def files(home: Home) -> dict[str, str]:
-    texts = {patch.file: patch.text for patch in patches_of_all(home)}
-    for machine in home.converted:
-        texts |= {patch.file: patch.text for patch in patches_of(home, machine)}
-    return texts
+    own = [*patches_of(home, machine) for machine in home.converted]
+    return {patch.file: patch.text for patch in (*patches_of_all(home), *own)}
 
 
 def doubts(home: Home) -> Iterator[str]:
@@ -83,8 +82,7 @@ def doubts(home: Home) -> Iterator[str]:
     nodes = home.source.all("Node")
     if not home.converts_machines:
         found = flags.of_control_plane(nodes)
-        for node in nodes:
-            found += flags.of_kubelet(node)
+        found += [*flags.of_kubelet(node) for node in nodes]
         if found:
             yield f"K3s runs with {options.described(found)}. Set those that you need on Talos: docs/guides/convert-a-node.md#k3s-flags."
     unwritten = ((links.unwritable(one.facts.hardware, one.address), one.name) for one in home.converted if not one.is_on_vpn)

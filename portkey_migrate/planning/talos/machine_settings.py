@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.boards import BOARDS
 from portkey_migrate.core.yaml_writer import decide, one_of
-from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.network.route_addresses import outside_addresses
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.machines import OF_VPNS, Machine
 from portkey_migrate.planning.order.order_patches import common_patches, label_patches
@@ -104,7 +104,7 @@ def _ending_name_server(home: Home) -> str:
     """A name server of the machines that runs in K3s, on one of them, or behind a VPN. A second one would lack its names, so it is no answer."""
     inside = {machine.address for machine in home.machines}
     for service in home.source.all("Service"):
-        inside |= {*published_addresses(service), *(value_at(service, "spec.externalIPs") or ()), value_at(service, "spec.clusterIP")}
+        inside |= {*outside_addresses(service), value_at(service, "spec.clusterIP")}
     for server in filter(None, (machine.name_server for machine in home.converted)):
         is_on_a_machine = ip_address(server).is_loopback or any(machine.facts.hardware.link_with(server) for machine in home.machines)
         if server in inside or is_on_a_machine or ip_address(server) in OF_VPNS:

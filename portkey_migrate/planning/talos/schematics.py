@@ -30,7 +30,8 @@ def file_of(home: Home, machine: Machine) -> str:
 
 
 def installer_of(home: Home, machine: Machine) -> str:
-    return _installer(_schematic(_extensions_in(file_of(home, machine), _extensions(home)), machine.board), _platform(machine))
+    schematic = _schematic(_extensions_in(file_of(home, machine), _extensions(home)), machine.board)
+    return Build(schematic.id, PROPOSED_TALOS, _platform(machine)).installer
 
 
 def files(home: Home) -> dict[str, str]:
@@ -49,10 +50,6 @@ def files(home: Home) -> dict[str, str]:
 
 def _platform(machine: Machine) -> str:
     return "nocloud" if machine.vm else "metal"
-
-
-def _installer(schematic: Schematic, platform: str) -> str:
-    return Build(schematic.id, PROPOSED_TALOS, platform).installer
 
 
 def _schematic(extensions: Collection[str], board: Board | None) -> Schematic:

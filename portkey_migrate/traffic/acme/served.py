@@ -8,9 +8,8 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.answers import Certificate
 from portkey_migrate.inspection.assignment.objects import ObjectMeta
-from portkey_migrate.inspection.network.route_addresses import published_addresses
+from portkey_migrate.inspection.network.route_addresses import outside_addresses
 from portkey_migrate.traffic.acme.resolvers import Traefik
-from portkey_migrate.traffic.addresses.pools import external_ips
 
 _TIMEOUT = 3.0  # seconds
 _HTTPS_PORT = 443
@@ -64,6 +63,6 @@ def _places(context: Context, traefik: Traefik) -> list[tuple[str, int]]:
         selector = (value_at(service, "spec.selector") or {}).items()
         if selector and any(selector <= labels for labels in pods):
             ports = [port["port"] for port in service["spec"].get("ports") or () if port["port"] == _HTTPS_PORT or port.get("name") == "websecure"]
-            addresses = [*published_addresses(service), *external_ips(service)]
+            addresses = outside_addresses(service)
             places += [(address, port) for address in addresses[:1] for port in ports[:1]]
     return places

@@ -206,7 +206,7 @@ def _no_host_name_ends(context: Context) -> CheckResult:
         what = f"these DNS names point to an IP address that is lost when K3s is decommissioned: {listed([name.text for name in wrong], _SHOWN)}"
         return block(what, _fix(wrong, "target"), **values)
     statement = " ".join(filter(None, (_to_confirm(names, inventories), _ending_ports(context, "Talos"))))
-    return ok(_summary(names, "target"), **values, for_the_question=statement)
+    return ok(_summary(names, "target"), **values).having(for_the_question=statement)
 
 
 def _all_apps_are_committed(context: Context) -> bool:
@@ -272,11 +272,11 @@ def names_lead_to_talos(context: Context) -> CheckResult:
         values["value"] = len(wrong)
         if not wrong:
             fixed = _fixed_addresses(name for name in names if name.name in lost)
-            return ok("no DNS record has to change", **values, for_the_question=" ".join(["No DNS record of a route has to change.", *fixed]))
+            return ok("no DNS record has to change", **values).having(for_the_question=" ".join(["No DNS record of a route has to change.", *fixed]))
     if wrong and not context.has_target:
         ending = f"These names point to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets a new IP address, you have to change DNS."
         ending = " ".join([ending, *_fixed_addresses(names)])
-        return warn(f"{count(len(wrong), 'name points', 'names point')} to a K3s IP address", **values, for_the_question=ending)
+        return warn(f"{count(len(wrong), 'name points', 'names point')} to a K3s IP address", **values).having(for_the_question=ending)
     router = "Change any port forwarding on your router in the same way."
     changes = f"Change these DNS records: {_changes(wrong, 'target', len(wrong))}. {router}" if wrong else ""
     statement = " ".join(filter(None, (changes, _to_confirm(names, inventories))))

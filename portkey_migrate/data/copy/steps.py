@@ -400,7 +400,7 @@ class CopyVolume(OfPass):
         progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(warning, line.get("reason", ""), context)
         values: Marks = {"retry_after": self._pause(context), "send_again": self._needs_reminder(status, context)}
         share = line["bytes"] / line["bytes_total"] if line.get("bytes_total") else None
-        return not_yet(progress, None, "the files to arrive", **values, progress=share)
+        return not_yet(progress, None, "the files to arrive", **values).having(progress=share)
 
     def _pause(self, context: Context) -> float:
         """The pause grows with the pass. In the last one it is downtime."""
@@ -437,7 +437,7 @@ class CopyVolume(OfPass):
             if STORED_IN in folders:
                 found = replace(found, store=store_of(self._pass.written_claim).name)
             text = text if self.copies_back else where
-        return (warn if warnings else ok)(". ".join([text, *warnings]), details=found, **values).changed(fix=Fix(to_copy=fix))
+        return (warn if warnings else ok)(". ".join([text, *warnings]), **values).having(details=found).changed(fix=Fix(to_copy=fix))
 
     def _exposed_files(self, line: Mapping[str, Any]) -> dict[str, list[str]]:
         """By side, the kept files that the program has seen in the volume."""

@@ -115,7 +115,7 @@ def downtime_is_within_limit(context: Context) -> CheckResult:
     text = f"expected downtime: about {_about(total)}, limit {as_in_a_plan(limit)}. The longest parts: {longest}"
     if total > limit:
         return block(text, FileEdit(to_copy="phases/migration.yaml: all-at-once: outage"), **values)
-    return ok(text, **values, for_the_question=f"E{text[1:]}.")
+    return ok(text, **values).having(for_the_question=f"E{text[1:]}.")
 
 
 def _about(seconds: float) -> str:

@@ -154,7 +154,7 @@ def test_copy_back_of_files_that_were_not_measured_gets_a_claim_as_large_as_that
     assert options(home) == "--store /store --keep-in /store"
     home.answer("target", **DONE, kept={"folder": "/store", "files": 2, "bytes": 0})
     result = home.verify(BACK, change)
-    assert result.leftover_text.endswith("is kept in PVC notes/pm-kept-notes on K3s (2 files, 0.0 MiB in all)")
+    assert result.leftover_text.endswith("is kept in PVC notes/pm-kept-notes on K3s (2 files, 0 B in all)")
     assert result.fix == "kubectl --context source -n notes delete pvc pm-kept-notes"
 
 

@@ -6,6 +6,7 @@ Reproduces facts/kubernetes#volumes-in-use, facts/kubernetes#detaching-volumes a
 import hashlib
 import math
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, items_at, key_of
 from portkey_migrate.lab.objects.store import Object
@@ -71,13 +72,12 @@ ATTACHMENTS_CONTROLLER = "attachdetach-controller"
 _FORCED_DETACH_AFTER = 360.0
 
 
+@dataclass
 class Attachments(Controller):
     name = ATTACHMENTS_CONTROLLER
     kinds = frozenset({"Pod", "PersistentVolumeClaim", "VolumeAttachment", "Node"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.attach_at: dict[str, float] = {}  # attachment → time at which it is attached
+    attach_at: dict[str, float] = field(default_factory=dict)  # attachment → time at which it is attached
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Pod":

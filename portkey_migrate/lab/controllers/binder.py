@@ -9,6 +9,7 @@ import hashlib
 import json
 import uuid
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 from typing import cast
 
 from portkey_migrate.lab.api.admission import pod_refusal
@@ -34,15 +35,14 @@ _RETRY_IF_BUSY = 5.0
 _NEXT_ROUND_SECONDS = (0.6, 30.0)
 
 
+@dataclass
 class Binder(Controller):
     """Binds claims and volumes; provisions and reclaims volumes of the class ceph-block."""
 
     name = "persistentvolume-binder"
     kinds = frozenset({"PersistentVolume", "PersistentVolumeClaim", "ReplicationDestination", "VolumeSnapshot"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.provision_at: dict[Key, float] = {}  # claim → time at which its volume exists
+    provision_at: dict[Key, float] = field(default_factory=dict)  # claim → time at which its volume exists
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "PersistentVolume":

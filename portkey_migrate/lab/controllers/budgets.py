@@ -6,7 +6,7 @@ Reproduces facts/kubernetes#drains-and-disruption-budgets, facts/kubernetes#quot
 from collections.abc import Iterable
 
 from portkey_migrate.lab.api.admission import quota_names, used_amounts
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, labels_match, owner_name
+from portkey_migrate.lab.controllers.controller import Controller, Key, ObjectController, is_active, is_ready, key_of, labels_match, owner_name
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
@@ -15,9 +15,10 @@ from portkey_migrate.lab.world import Simulation
 # PodDisruptionBudget: how many Pods may be evicted. A DELETE or a scale does not check it.
 
 
-class DisruptionBudgets(Controller):
+class DisruptionBudgets(ObjectController):
     name = "disruption-controller"
     kinds = frozenset({"PodDisruptionBudget", "Pod"})
+    subject = "PodDisruptionBudget"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "PodDisruptionBudget":
@@ -27,10 +28,7 @@ class DisruptionBudgets(Controller):
         for budget in self.list(world, "PodDisruptionBudget", obj["metadata"]["namespace"]):
             yield key_of(budget), 0.02
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
-        budget = self.get(world, "PodDisruptionBudget", *key)
-        if budget is None or not is_active(budget):
-            return
+    def handle_object(self, world: Simulation, now: float, key: Key, budget: Object) -> None:
         selector = (budget["spec"].get("selector") or {}).get("matchLabels")
         pods = [one for one in self.list(world, "Pod", key[0]) if labels_match(one["metadata"].get("labels", {}), selector)]
         live = [one for one in pods if is_active(one)]

@@ -7,7 +7,8 @@ their names.
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from portkey_migrate.lab.objects.store import AlreadyExistsError, NotFoundError, Object, Writer, timestamp
 
@@ -17,18 +18,20 @@ if TYPE_CHECKING:
 Key = tuple[str, ...]
 
 
+@dataclass
 class Controller:
     """One controller of one cluster. A subclass defines which keys a change concerns (`affected_keys`) and how to handle one (`handle_key`)."""
 
-    name: str = ""
-    kinds: Collection[str] = frozenset()
+    cluster: str
+    due: dict[Key, float] = field(default_factory=dict)
+
+    name = ""
+    kinds: ClassVar[Collection[str]] = frozenset()
     needs_api = True
 
-    def __init__(self, cluster: str) -> None:
-        self.cluster = cluster
+    def __post_init__(self) -> None:
         self.by = Writer(self.name)  # the writer's name in the ledger
-        self.name = f"{cluster}/{self.name}"  # in the simulation
-        self.due: dict[Key, float] = {}
+        self.name = f"{self.cluster}/{self.name}"  # in the simulation
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         """The keys that a change concerns, each with the seconds after which it is due. `obj`: the new object, or the one that was deleted."""
@@ -106,6 +109,20 @@ class Controller:
         metadata = obj["metadata"]
         with suppress(NotFoundError):
             world.store.delete(self.cluster, obj["kind"], metadata.get("namespace", ""), metadata["name"], self.by, uid=metadata["uid"], grace=grace)
+
+
+class ObjectController(Controller):
+    """Has one key for each object of the kind `subject`: its namespace and name. It leaves alone those that are being deleted."""
+
+    subject = ""
+
+    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+        obj = self.get(world, self.subject, *key)
+        return self.handle_object(world, now, key, obj) if obj is not None and is_active(obj) else None
+
+    def handle_object(self, world: Simulation, now: float, key: Key, obj: Object, /) -> float | None:
+        """Returns when to handle the object again even if nothing changes."""
+        raise NotImplementedError
 
 
 def key_of(obj: Object) -> Key:

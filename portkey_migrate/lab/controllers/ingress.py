@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, items_at, key_of, labels_match
+from portkey_migrate.lab.controllers.controller import Controller, Key, ObjectController, is_active, is_ready, items_at, key_of, labels_match
 from portkey_migrate.lab.objects.store import Object
 
 if TYPE_CHECKING:
@@ -24,11 +24,12 @@ SERVICE = "kubernetes.io/service-name"
 _MANAGED = "endpointslice.kubernetes.io/managed-by"
 
 
-class EndpointSlices(Controller):
+class EndpointSlices(ObjectController):
     """One slice for each Service with a selector. For a Service without a selector, its creator also creates the slice."""
 
     name = "endpointslice-controller"
     kinds = frozenset({"Service", "Pod"})
+    subject = "Service"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Service":
@@ -42,10 +43,9 @@ class EndpointSlices(Controller):
             if any(labels_match(pod["metadata"].get("labels", {}), service["spec"].get("selector")) for pod in (old, new) if pod is not None):
                 yield key_of(service), world.latency("endpoints", self.cluster)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
-        service = self.get(world, "Service", *key)
+    def handle_object(self, world: Simulation, now: float, key: Key, service: Object) -> None:
         is_stuck = (self.cluster, *key) in world.environment.stuck_services
-        if service is None or not is_active(service) or not service["spec"].get("selector") or is_stuck:
+        if not service["spec"].get("selector") or is_stuck:
             return
         pods = [
             pod
@@ -177,6 +177,7 @@ class Configuration:
     certificates: dict[str, str] = field(default_factory=dict)  # name → the Secret's tls.crt, base64
 
 
+@dataclass
 class IngressController(Controller):
     """One cluster's ingress behind its LoadBalancer address."""
 
@@ -184,12 +185,10 @@ class IngressController(Controller):
     kinds = frozenset({"Ingress", "Service", "EndpointSlice", "Secret"})
     service = (NAMESPACE, NAME)  # the one with its address
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.loaded = Configuration()
-        self.last_sync = float("-inf")
-        self.is_down = False  # it has no Pods, so nothing answers
-        self.ignores_changes = False  # it loads no new configuration
+    loaded: Configuration = field(default_factory=Configuration)
+    last_sync: float = float("-inf")
+    is_down: bool = False  # it has no Pods, so nothing answers
+    ignores_changes: bool = False  # it loads no new configuration
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Ingress" and old is not None and new is not None and settings_of(old) == settings_of(new):

@@ -5,13 +5,14 @@ Reproduces facts/volsync#schedules, facts/simplifications#backups, facts/kuberne
 
 import math
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from cronsim import CronSim
 
 from portkey_migrate.lab.api.admission import next_pod, refusal
 from portkey_migrate.lab.controllers import secrets
-from portkey_migrate.lab.controllers.controller import Controller, Key, ended, is_active, is_ready, key_of, owner_name
+from portkey_migrate.lab.controllers.controller import Controller, Key, ObjectController, ended, is_active, is_ready, key_of, owner_name
 from portkey_migrate.lab.gitops.argocd_sync import TRACKING
 from portkey_migrate.lab.objects.store import Object, has_ended, timestamp
 from portkey_migrate.lab.world import Simulation
@@ -31,11 +32,12 @@ _RETRY = 10.0  # seconds until a Pod that was refused is tried again
 _KEPT = 3  # ended Jobs that a CronJob keeps
 
 
-class CronJobs(Controller):
+class CronJobs(ObjectController):
     """Creates a Job at each scheduled time. The last time that was missed, for example during a suspension, is made up for."""
 
     name = "cronjob-controller"
     kinds = frozenset({"CronJob", "Job"})
+    subject = "CronJob"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "CronJob":
@@ -44,10 +46,7 @@ class CronJobs(Controller):
         elif (name := owner_name(obj, "CronJob")) is not None:
             yield (obj["metadata"]["namespace"], name), 0.02
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        cronjob = self.get(world, "CronJob", *key)
-        if cronjob is None or not is_active(cronjob):
-            return None
+    def handle_object(self, world: Simulation, now: float, key: Key, cronjob: Object) -> float | None:
         jobs = [job for job in self.list(world, "Job", key[0]) if owner_name(job, "CronJob") == key[1]]  # by name, so the oldest is first
         for one in [one for one in jobs if _is_complete(one)][:-_KEPT]:
             self.delete(world, one)
@@ -76,15 +75,15 @@ class CronJobs(Controller):
         self.create_owned(world, cronjob, "Job", job_metadata, spec={"backoffLimit": 6, **template["spec"]}, status={})
 
 
-class Jobs(Controller):
+@dataclass
+class Jobs(ObjectController):
     """Runs one Pod for each Job, until it has succeeded."""
 
     name = "job-controller"
     kinds = frozenset({"Job", "Pod"})
+    subject = "Job"
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.ends_at: dict[str, float] = {}  # uid of a Pod → when its program ends
+    ends_at: dict[str, float] = field(default_factory=dict)  # uid of a Pod → when its program ends
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Pod":
@@ -94,9 +93,8 @@ class Jobs(Controller):
         elif new is not None and _is_handled(new):
             yield key_of(new), 0.05
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        job = self.get(world, "Job", *key)
-        if job is None or not is_active(job) or _is_complete(job) or job["spec"].get("suspend"):
+    def handle_object(self, world: Simulation, now: float, key: Key, job: Object) -> float | None:
+        if _is_complete(job) or job["spec"].get("suspend"):
             return None
         pod = next((one for one in self.list(world, "Pod", key[0]) if owner_name(one, "Job") == key[1] and is_active(one)), None)
         if pod is None:

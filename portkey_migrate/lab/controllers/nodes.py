@@ -8,6 +8,7 @@ import hashlib
 import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Any
@@ -54,15 +55,14 @@ class Leases:
         return {**lease, "spec": {**lease["spec"], "renewTime": renew_time}}, next_renewal
 
 
+@dataclass
 class NodeLifecycle(Controller):
     """Marks a silent node as NotReady after fifty seconds, and as Ready when it reports again. Deletes the Pods of a deleted node."""
 
     name = "node-lifecycle-controller"
     kinds = frozenset({"Node"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.orphaned: dict[str, float] = {}  # deleted node → time at which its Pods are deleted
+    orphaned: dict[str, float] = field(default_factory=dict)  # deleted node → time at which its Pods are deleted
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         yield key_of(obj), 0.1

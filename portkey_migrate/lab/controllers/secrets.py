@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, updated_conditions
+from portkey_migrate.lab.controllers.controller import Key, ObjectController, is_active, key_of, updated_conditions
 from portkey_migrate.lab.initial_objects import make, secret_value
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.objects.store import Object, Writer, timestamp
@@ -19,9 +19,10 @@ from portkey_migrate.lab.world import Simulation
 # A key has the same value on both clusters, because they read the same store. The template's own text (a repository's path) is kept.
 
 
-class ExternalSecrets(Controller):
+class ExternalSecrets(ObjectController):
     name = "external-secrets"
     kinds = frozenset({"ExternalSecret", "Secret"})
+    subject = "ExternalSecret"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "ExternalSecret":
@@ -36,10 +37,7 @@ class ExternalSecrets(Controller):
         """The value of a key in the external store; None if it cannot be read yet."""
         return f"{world.canary}-{key}"
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        external_secret = self.get(world, "ExternalSecret", *key)
-        if external_secret is None or not is_active(external_secret):
-            return None
+    def handle_object(self, world: Simulation, now: float, key: Key, external_secret: Object) -> float | None:
         spec = external_secret["spec"]
         target = spec.get("target", {})
         name = target.get("name") or key[1]

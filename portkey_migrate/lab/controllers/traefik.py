@@ -132,6 +132,7 @@ def _scheme_redirect(middleware: Object) -> Object | None:
     return {"regex": r"^https?://", "replacement": f"{wanted['scheme']}://", "permanent": wanted.get("permanent")} if wanted else None
 
 
+@dataclass
 class Traefik(IngressController):
     """One cluster's Traefik behind the address of its Service."""
 
@@ -139,9 +140,7 @@ class Traefik(IngressController):
     service = ("kube-system", "traefik")
     kinds = frozenset({"Ingress", "IngressClass", "IngressRoute", "Middleware", "ServersTransport", "Service", "EndpointSlice", "Secret"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.routers: tuple[Router, ...] = ()
+    routers: tuple[Router, ...] = ()
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         for key, _ in super().affected_keys(world, kind, obj, old, new):

@@ -9,7 +9,7 @@ facts/volsync#conditions, facts/volsync#failed-runs and facts/simplifications#ba
 
 import base64
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 
 from portkey_migrate.lab.api.admission import start_refusal
@@ -44,16 +44,15 @@ class Run:
     failures: int = 0
 
 
+@dataclass
 class VolSync(Controller):
     """Handles all ReplicationSources and ReplicationDestinations of one cluster."""
 
     name = "volsync"
     kinds = frozenset({_SOURCE, _DESTINATION, "Pod", "PersistentVolumeClaim"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.runs: dict[Key, Run] = {}
-        self.clean_up_at: dict[Key, float] = {}
+    runs: dict[Key, Run] = field(default_factory=dict)
+    clean_up_at: dict[Key, float] = field(default_factory=dict)
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind in (_SOURCE, _DESTINATION):

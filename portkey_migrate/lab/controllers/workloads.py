@@ -7,13 +7,28 @@ facts/kubernetes#back-off-after-a-quota, facts/kubernetes#claims-of-a-statefulse
 import hashlib
 import json
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 
 from portkey_migrate.lab.api.admission import next_pod, pod_refusal, refusal
 from portkey_migrate.lab.api.fields import with_pod_defaults
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, owner_name, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, ObjectController, is_active, is_ready, key_of, owner_name, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
+from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.world import Simulation
+
+
+class Workloads(ObjectController):
+    """Handles a workload after its own changes, and after those of the objects that it owns."""
+
+    after_owned_change = 0.01  # seconds
+
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        if kind == self.subject:
+            yield key_of(obj), world.latency("controller", f"{self.cluster}/{KINDS[kind].resource}")
+        elif owner := owner_name(obj, self.subject):
+            yield (obj["metadata"]["namespace"], owner), self.after_owned_change
+
 
 # ---- Deployments ----
 # Deployment → ReplicaSet, with the order of a real rollout and its status.
@@ -37,22 +52,14 @@ def template_hash(owner: Object) -> str:
 _NEXT_LOOK = 0.1
 
 
-class Deployments(Controller):
+class Deployments(Workloads):
     """Creates a ReplicaSet for each template, scales the newest up and the others down, and writes the Deployment's status."""
 
     name = "deployment-controller"
     kinds = frozenset({"Deployment", "ReplicaSet"})
+    subject = "Deployment"
 
-    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        if kind == "Deployment":
-            yield key_of(obj), world.latency("controller", f"{self.cluster}/deployments")
-        elif deployment := owner_name(obj, "Deployment"):
-            yield (obj["metadata"]["namespace"], deployment), 0.01
-
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        deployment = self.get(world, "Deployment", *key)
-        if deployment is None or not is_active(deployment):
-            return None
+    def handle_object(self, world: Simulation, now: float, key: Key, deployment: Object) -> float | None:
         replicas = int(deployment["spec"].get("replicas", 1))
         digest = template_hash(deployment)  # an equal template gives the same ReplicaSet
         replicasets = [rs for rs in self.list(world, "ReplicaSet", key[0]) if owner_name(rs, "Deployment") == key[1] and is_active(rs)]
@@ -141,16 +148,15 @@ def _rank(pod: Object) -> tuple[bool, bool, int, str]:
     return is_ready(pod), bool(pod["spec"].get("nodeName")), int(cost), pod["metadata"]["name"]
 
 
+@dataclass
 class ReplicaSets(Controller):
     """Creates and deletes Pods until their number is as requested. Terminating Pods do not count."""
 
     name = "replicaset-controller"
     kinds = frozenset({"Deployment", "ReplicaSet", "Pod"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.failures: dict[Key, int] = {}
-        self.pods_created: dict[Key, int] = {}  # number of Pods created so far, for the next name
+    failures: dict[Key, int] = field(default_factory=dict)
+    pods_created: dict[Key, int] = field(default_factory=dict)  # number of Pods created so far, for the next name
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "ReplicaSet":
@@ -212,22 +218,15 @@ class ReplicaSets(Controller):
 # StatefulSet → Pods, one after the other. Their claims stay when they are deleted.
 
 
-class StatefulSets(Controller):
+class StatefulSets(Workloads):
     """Creates Pods in order and deletes them in reverse order, each only when the one before is ready or gone."""
 
     name = "statefulset-controller"
     kinds = frozenset({"StatefulSet", "Pod"})
+    subject = "StatefulSet"
+    after_owned_change = 0.02
 
-    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        if kind == "StatefulSet":
-            yield key_of(obj), world.latency("controller", f"{self.cluster}/statefulsets")
-        elif statefulset := owner_name(obj, "StatefulSet"):
-            yield (obj["metadata"]["namespace"], statefulset), 0.02
-
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        statefulset = self.get(world, "StatefulSet", *key)
-        if statefulset is None or not is_active(statefulset):
-            return None
+    def handle_object(self, world: Simulation, now: float, key: Key, statefulset: Object) -> float | None:
         replicas = int(statefulset["spec"].get("replicas", 1))
         pods = {one["metadata"]["name"]: one for one in self.list(world, "Pod", key[0]) if owner_name(one, "StatefulSet") == key[1]}
         retry_time = self._step(world, now, statefulset, replicas, pods)
@@ -280,24 +279,19 @@ class StatefulSets(Controller):
 _RETRY = 10.0  # seconds until Pods that were refused are tried again
 
 
-class DaemonSets(Controller):
+class DaemonSets(Workloads):
     name = "daemonset-controller"
     kinds = frozenset({"DaemonSet", "Pod", "Node"})
+    subject = "DaemonSet"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        if kind == "DaemonSet":
-            yield key_of(obj), world.latency("controller", f"{self.cluster}/daemonsets")
-        elif kind == "Node":
-            if old is None or new is None:
-                for one in self.list(world, "DaemonSet"):
-                    yield key_of(one), 0.05
-        elif daemonset := owner_name(obj, "DaemonSet"):
-            yield (obj["metadata"]["namespace"], daemonset), 0.01
+        if kind != "Node":
+            yield from super().affected_keys(world, kind, obj, old, new)
+        elif old is None or new is None:
+            for one in self.list(world, "DaemonSet"):
+                yield key_of(one), 0.05
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        daemonset = self.get(world, "DaemonSet", *key)
-        if daemonset is None or not is_active(daemonset):
-            return None
+    def handle_object(self, world: Simulation, now: float, key: Key, daemonset: Object) -> float | None:
         selector = (daemonset["spec"]["template"]["spec"].get("nodeSelector") or {}).items()
         labels = {one["metadata"]["name"]: one["metadata"].get("labels", {}) for one in self.list(world, "Node") if is_active(one)}
         nodes = [name for name, own in labels.items() if selector <= own.items()]

@@ -6,11 +6,11 @@ facts/simplifications#argo-cd.
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from typing import Any
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, owner_name, owner_reference
+from portkey_migrate.lab.controllers.controller import Controller, Key, ObjectController, is_active, owner_name, owner_reference
 from portkey_migrate.lab.gitops.argocd_sync import (
     FINALIZER,
     NAMESPACE,
@@ -53,17 +53,16 @@ class Running:
     errors: tuple[str, ...] = ()
 
 
+@dataclass
 class Applications(Controller):
     """Handles all Applications of one cluster."""
 
     name = "argocd-application-controller"
     kinds = frozenset({"Application", *WATCHED})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.running: dict[str, Running] = {}
-        self.refresh_until: dict[str, float] = {}
-        self.last_self_heal: dict[str, tuple[int, float]] = {}  # app → number of its last self-heal, time at which that sync ended
+    running: dict[str, Running] = field(default_factory=dict)
+    refresh_until: dict[str, float] = field(default_factory=dict)
+    last_self_heal: dict[str, tuple[int, float]] = field(default_factory=dict)  # app → number of its last self-heal, time at which that sync ended
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Application":
@@ -271,26 +270,24 @@ def _next_self_heal(attempts: int, finished: float, now: float) -> tuple[float, 
 _PRESERVED = ("notified.notifications.argoproj.io", "argocd.argoproj.io/refresh", "argocd.argoproj.io/hydrate")
 
 
-class ApplicationSets(Controller):
+class ApplicationSets(ObjectController):
     """Handles all ApplicationSets of one cluster."""
 
     name = "argocd-applicationset-controller"
     kinds = frozenset({"ApplicationSet", "Application"})
+    subject = "ApplicationSet"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "ApplicationSet":
-            yield (obj["metadata"]["name"],), 0.03
+            yield (NAMESPACE, obj["metadata"]["name"]), 0.03
             return
         appset = owner_name(obj, "ApplicationSet")
         if appset and (old is None or new is None or _comparable_fields(old) != _comparable_fields(new)):
             delay = world.rng(f"{self.cluster}/argocd/reverts").uniform(0.019, 0.06)
             # A deleted Application is created again after its cascading deletion (measured: 5.3 s with its Namespace).
-            yield (appset,), delay if new is not None else 0.5
+            yield (NAMESPACE, appset), delay if new is not None else 0.5
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
-        appset = self.get(world, "ApplicationSet", NAMESPACE, key[0])
-        if appset is None or not is_active(appset):
-            return
+    def handle_object(self, world: Simulation, now: float, key: Key, appset: Object) -> None:
         policy = appset["spec"].get("syncPolicy", {})
         mode = policy.get("applicationsSync", "sync")
         expected = {application["metadata"]["name"]: application for application in self._render(world, appset)}
@@ -298,11 +295,11 @@ class ApplicationSets(Controller):
             current = self.get(world, "Application", NAMESPACE, name)
             if current is None:
                 self.create(world, "Application", desired)
-            elif is_active(current) and mode != "create-only" and owner_name(current, "ApplicationSet") == key[0]:
+            elif is_active(current) and mode != "create-only" and owner_name(current, "ApplicationSet") == key[1]:
                 self._restore(world, appset, current, desired)
         if mode in ("sync", "create-delete"):
             for application in list(self.list(world, "Application", NAMESPACE)):
-                if owner_name(application, "ApplicationSet") == key[0] and application["metadata"]["name"] not in expected and is_active(application):
+                if owner_name(application, "ApplicationSet") == key[1] and application["metadata"]["name"] not in expected and is_active(application):
                     self.delete(world, application)
 
     def _render(self, world: Simulation, appset: Object) -> Iterable[Object]:

@@ -6,6 +6,7 @@ facts/flux#helm-releases, facts/flux#labels, facts/flux#patches and facts/platfo
 
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field
 from functools import reduce
 from typing import Any, NamedTuple, cast
 
@@ -69,13 +70,12 @@ class Artifact(NamedTuple):
     folders: dict[str, list[Object]]
 
 
+@dataclass
 class GitRepositories(Controller):
     name = "source-controller"
     kinds = frozenset({"GitRepository", "HelmRepository"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.artifacts: dict[str, Artifact] = {}  # name of the GitRepository → what it has fetched
+    artifacts: dict[str, Artifact] = field(default_factory=dict)  # name of the GitRepository → what it has fetched
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if new is not None and (old is None or requests(old) != requests(new)):
@@ -119,14 +119,15 @@ class ApplyError(Exception):
     """The message of the condition Ready."""
 
 
+@dataclass
 class Kustomizations(Controller):
     name = "kustomize-controller"
     kinds = frozenset({"Kustomization", "GitRepository"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.applied: dict[str, Object] = {}  # id of an object → its last manifest, as the API server remembers the fields of an apply
-        self.versions: dict[str, str] = {}  # id of an object → its resourceVersion after that
+    applied: dict[str, Object] = field(
+        default_factory=dict
+    )  # id of an object → its last manifest, as the API server remembers the fields of an apply
+    versions: dict[str, str] = field(default_factory=dict)  # id of an object → its resourceVersion after that
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Kustomization":

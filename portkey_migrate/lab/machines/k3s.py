@@ -21,6 +21,7 @@ facts/simplifications#machines, facts/etcd#restored-members and facts/etcd#remov
 
 import copy
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
@@ -307,14 +308,13 @@ _LONGEST_PAUSE = 1000.0  # seconds between two attempts
 _NODE_NAME, _REMOVE, _REMOVED_NAME = f"{ETCD}node-name", f"{ETCD}remove", f"{ETCD}removed-node-name"
 
 
+@dataclass
 class EtcdMembers(Controller):
     name = "managed-etcd-controller"
     kinds = frozenset({"Node"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.failures: dict[Key, int] = {}
-        self.stuck = False  # it removes nothing (for scenarios)
+    failures: dict[Key, int] = field(default_factory=dict)
+    stuck: bool = False  # it removes nothing (for scenarios)
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if new is not None and (old is None or old["metadata"] != new["metadata"]):

@@ -8,7 +8,7 @@ facts/platform-components#custom-resource-definitions, facts/platform-components
 
 import json
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from portkey_migrate.lab.controllers.binder import LocalPath, NfsSubfolders
@@ -327,15 +327,14 @@ def _workload(world: Simulation, workload: Workload, release: Release) -> Object
     return {"kind": workload.kind, "metadata": {"name": name}, "spec": spec}
 
 
+@dataclass
 class Components(Controller):
     """Starts a component's controllers when all its workloads run for the first time, and stops them when they are deleted."""
 
     name = "platform"
     kinds = frozenset({"Deployment", "DaemonSet", "CustomResourceDefinition", "Pod"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.running: dict[str, list[Controller]] = {}  # by chart
+    running: dict[str, list[Controller]] = field(default_factory=dict)  # by chart
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "CustomResourceDefinition":

@@ -10,9 +10,20 @@ import base64
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, ended, is_active, is_ready, items_at, key_of, owner_name, updated_conditions
+from portkey_migrate.lab.controllers.controller import (
+    Controller,
+    Key,
+    ObjectController,
+    ended,
+    is_active,
+    is_ready,
+    items_at,
+    key_of,
+    owner_name,
+)
 from portkey_migrate.lab.controllers.secrets import ExternalSecrets
 from portkey_migrate.lab.initial_objects import certificate, secret_value
 from portkey_migrate.lab.objects.store import Object, timestamp
@@ -34,24 +45,21 @@ _INTEGRATED_GPU = "00:02"  # the PCI address of Intel's integrated GPUs
 GLOBAL_SECRETS = ("global-secrets", "global-secrets")
 
 
-class Definitions(Controller):
+class Definitions(ObjectController):
     """Establishes new custom resources."""
 
     name = "apiextensions"
     kinds = frozenset({"CustomResourceDefinition"})
+    subject = "CustomResourceDefinition"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if old is None and new is not None:
             yield key_of(new), world.rng(f"{self.cluster}/definitions").uniform(0.1, 1.0)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
-        definition = self.get(world, "CustomResourceDefinition", *key)
-        if definition is not None:
-            conditions = [
-                {"type": "NamesAccepted", "status": "True", "reason": "NoConflicts"},
-                {"type": "Established", "status": "True", "reason": "InitialNamesAccepted"},
-            ]
-            self.replace(world, {**definition, "status": {"conditions": updated_conditions(definition, *conditions, time=timestamp(now))}})
+    def handle_object(self, world: Simulation, now: float, key: Key, definition: Object) -> None:
+        accepted = {"type": "NamesAccepted", "status": "True", "reason": "NoConflicts"}
+        established = {"type": "Established", "status": "True", "reason": "InitialNamesAccepted"}
+        self.set_conditions(world, definition, accepted, established)
 
 
 class NodeNetwork(Controller):
@@ -159,16 +167,15 @@ class StoredSecrets(ExternalSecrets):
         return base64.b64decode(store["data"][key]).decode()
 
 
+@dataclass
 class CertManager(Controller):
     """Requests a certificate for each name in an Ingress whose TLS Secret is missing."""
 
     name = "cert-manager"
     kinds = frozenset({"Ingress", "Secret"})
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.orders: list[tuple[float, str]] = []  # time and host of each certificate that was issued
-        self.issued_at: dict[Key, float] = {}  # Secret → when its certificate is there
+    orders: list[tuple[float, str]] = field(default_factory=list)  # time and host of each certificate that was issued
+    issued_at: dict[Key, float] = field(default_factory=dict)  # Secret → when its certificate is there
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Ingress" and new is not None:
@@ -277,39 +284,35 @@ _ACCESS = (("ConfigMap", "rook-ceph-mon-endpoints"), ("Secret", "rook-csi-rbd-no
 _FIRST_LOOK, _NEXT_LOOK = 5.0, 60.0
 
 
-class CephClusters(Controller):
+class CephClusters(ObjectController):
     """Rook: connects to an external Ceph cluster, as soon as its monitors and keys are known."""
 
     name = "rook-ceph-operator"
     kinds = frozenset({"CephCluster"})
+    subject = "CephCluster"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if old is None and new is not None:
             yield key_of(new), _FIRST_LOOK
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        cluster = self.get(world, "CephCluster", *key)
-        if cluster is None:
-            return None
+    def handle_object(self, world: Simulation, now: float, key: Key, cluster: Object) -> float | None:
         connected = all(self.get(world, kind, key[0], name) is not None for kind, name in _ACCESS)
         self.patch(world, cluster, {"status": {"phase": "Connected" if connected else "Connecting"}})
         return None if connected else now + _NEXT_LOOK
 
 
-class Snapshots(Controller):
+class Snapshots(ObjectController):
     """The snapshot controller: makes the snapshots of claims. VolSync's own are made by its controller."""
 
     name = "snapshot-controller"
     kinds = frozenset({"VolumeSnapshot"})
+    subject = "VolumeSnapshot"
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if old is None and new is not None and not new["metadata"]["name"].startswith("volsync-"):
             yield key_of(new), world.rng(f"{self.cluster}/snapshots").uniform(1.0, 3.0)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        snapshot = self.get(world, "VolumeSnapshot", *key)
-        if snapshot is None or not is_active(snapshot):
-            return None
+    def handle_object(self, world: Simulation, now: float, key: Key, snapshot: Object) -> float | None:
         if not self.list(world, "VolumeSnapshotClass"):
             error = {"message": "cannot find default snapshot class", "time": timestamp(now)}
             self.patch(world, snapshot, {"status": {"readyToUse": False, "error": error}})

@@ -5,6 +5,7 @@ Reproduces facts/platform-components#operators-revert-changes and facts/simplifi
 
 import hashlib
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 
 from portkey_migrate.lab.api.admission import refusal
 from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, owner_name, owner_reference
@@ -112,6 +113,7 @@ class PrometheusOperator(Operator):
         yield _statefulset(f"{program}-{name}", labels, spec.get("replicas", 1), [container], serviceName=f"{program}-operated")
 
 
+@dataclass
 class RunnerSets(Controller):
     """The controller of GitHub's runners: a listener for each set, and a runner for each workflow. One workflow always waits for a runner."""
 
@@ -119,10 +121,8 @@ class RunnerSets(Controller):
     kinds = frozenset({"AutoscalingRunnerSet", "Pod"})
     _SET, _ROLE = "actions.github.com/scale-set-name", "app.kubernetes.io/component"
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.runners = 0
-        self.ends_at: dict[str, float] = {}  # uid of a runner that is not wanted any more → when its workflow ends
+    runners: int = 0
+    ends_at: dict[str, float] = field(default_factory=dict)  # uid of a runner that is not wanted any more → when its workflow ends
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "AutoscalingRunnerSet":

@@ -4,6 +4,7 @@ Reproduces facts/kubernetes#image-pulls, facts/kubernetes#container-logs, facts/
 """
 
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, ended, exit_state, is_active, key_of
@@ -33,16 +34,15 @@ _FIRST_PAUSE, _LONGEST_PAUSE = 10.0, 300.0
 PROGRAMS: dict[str, type[Program]] = {"pull_only": PullOnly, "restic": Restic, "volume_copy": VolumeCopy}
 
 
+@dataclass
 class Containers(Controller):
     name = "containers"
     kinds = frozenset({"Pod"})
     needs_api = False
 
-    def __init__(self, cluster: str) -> None:
-        super().__init__(cluster)
-        self.processes: dict[str, Program] = {}  # uid of a Pod → its process
-        self.logs: dict[Key, list[list[str]]] = {}  # Pod → the log of each start
-        self.restart_at: dict[str, float] = {}  # uid of a Pod → time of its next start
+    processes: dict[str, Program] = field(default_factory=dict)  # uid of a Pod → its process
+    logs: dict[Key, list[list[str]]] = field(default_factory=dict)  # Pod → the log of each start
+    restart_at: dict[str, float] = field(default_factory=dict)  # uid of a Pod → time of its next start
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if words_of(obj)[0]:

@@ -6,7 +6,6 @@ shares the lab's clock. The caller runs the event loop:
     server = HttpsServer(world, selector)                       # listens at server.ports["source"]
     for key, _ in selector.select(): key.data()
     server.send_watch_events()                                  # after the world may have changed
-    server.next_timeout()                                       # the caller may advance the clock to this time
 """
 
 import base64
@@ -56,11 +55,6 @@ class HttpsServer:
         """Sends new events to every open watch, and ends the watches that have timed out."""
         for connection in list(self.connections):
             connection.send_events()
-
-    def next_timeout(self) -> float | None:
-        """The earliest time-out of an open watch."""
-        ends = [connection.watch.until for connection in self.connections if connection.watch is not None and connection.watch.until is not None]
-        return min(ends, default=None)
 
     def cluster_behind(self, cluster: str) -> str:
         """The cluster that answers on the listener of this one."""

@@ -9,7 +9,6 @@ import hashlib
 import json
 import uuid
 from collections.abc import Iterable
-from dataclasses import dataclass, field
 from typing import cast
 
 from portkey_migrate.lab.api.admission import pod_refusal
@@ -35,14 +34,11 @@ _RETRY_IF_BUSY = 5.0
 _NEXT_ROUND_SECONDS = (0.6, 30.0)
 
 
-@dataclass
 class Binder(Controller):
     """Binds claims and volumes; provisions and reclaims volumes of the class ceph-block."""
 
     name = "persistentvolume-binder"
     kinds = frozenset({"PersistentVolume", "PersistentVolumeClaim", "ReplicationDestination", "VolumeSnapshot"})
-
-    provision_at: dict[Key, float] = field(default_factory=dict)  # claim → time at which its volume exists
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "PersistentVolume":
@@ -72,7 +68,7 @@ class Binder(Controller):
         if _COMPLETED in claim["metadata"].get("annotations", {}):
             self._handle_bound_claim(world, claim)
             return None
-        return None if is_bound(claim) else self._handle_claim(world, now, key, claim)
+        return None if is_bound(claim) else self._handle_claim(world, key, claim)
 
     # ---- volumes ----
 
@@ -137,7 +133,7 @@ class Binder(Controller):
         elif volume is not None and not is_bound(claim) and (volume["spec"].get("claimRef") or {}).get("uid") in (None, claim["metadata"]["uid"]):
             self.bind(world, claim, volume)
 
-    def _handle_claim(self, world: Simulation, now: float, key: Key, claim: Object) -> float | None:
+    def _handle_claim(self, world: Simulation, key: Key, claim: Object) -> float | None:
         volume_name = claim["spec"].get("volumeName")
         if volume_name:
             volume = self.get(world, "PersistentVolume", "", volume_name)
@@ -150,19 +146,17 @@ class Binder(Controller):
         if candidates:
             self.bind(world, claim, candidates[0])
             return None
-        return self._provision(world, now, key, claim)
+        return self._provision(world, key, claim)
 
-    def _provision(self, world: Simulation, now: float, key: Key, claim: Object) -> float | None:
+    def _provision(self, world: Simulation, key: Key, claim: Object) -> float | None:
         storage_class = self.get(world, "StorageClass", "", claim["spec"].get("storageClassName") or "")
         if storage_class is None or storage_class.get("provisioner") != DRIVER:
             return None
         content = self._initial_content(world, claim)
         if content is None:
             return None  # its populator has no image yet; a change of the source wakes it
-        due = self.provision_at.setdefault(key, now + world.rng(f"{self.cluster}/provisioner").uniform(*_PROVISION_SECONDS))
-        if now < due:
+        if due := self.busy_until(world, key, world.rng(f"{self.cluster}/provisioner").uniform(*_PROVISION_SECONDS)):
             return due
-        del self.provision_at[key]
         namespace, name = key[1], key[2]
         volume = dynamic_volume(world, claim, storage_class)
         item = "" if name.startswith("volsync-") else f"{namespace}/{name}"

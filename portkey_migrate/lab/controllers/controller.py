@@ -24,6 +24,7 @@ class Controller:
 
     cluster: str
     due: dict[Key, float] = field(default_factory=dict)
+    delays: dict[Key, float] = field(default_factory=dict)  # work that has begun → when it ends
 
     name = ""
     kinds: ClassVar[Collection[str]] = frozenset()
@@ -69,6 +70,14 @@ class Controller:
         return min(self.due.values(), default=None)
 
     # ---- helpers for all controllers ----
+
+    def busy_until(self, world: Simulation, work: Key, seconds: float) -> float | None:
+        """The end of work that takes `seconds` from the first call. None when it has ended: the next call begins it again."""
+        end = self.delays.setdefault(work, world.now + seconds)
+        if world.now < end:
+            return end
+        del self.delays[work]
+        return None
 
     def get(self, world: Simulation, kind: str, namespace: str, name: str) -> Object | None:
         return world.store.get(self.cluster, kind, namespace, name)

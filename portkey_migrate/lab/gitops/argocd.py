@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from typing import Any
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, ObjectController, is_active, owner_name, owner_reference
+from portkey_migrate.lab.controllers.controller import Controller, Key, ObjectController, is_active, key_of, owner_name, owner_reference
 from portkey_migrate.lab.gitops.argocd_sync import (
     FINALIZER,
     NAMESPACE,
@@ -61,7 +61,6 @@ class Applications(Controller):
     kinds = frozenset({"Application", *WATCHED})
 
     running: dict[str, Running] = field(default_factory=dict)
-    refresh_until: dict[str, float] = field(default_factory=dict)
     last_self_heal: dict[str, tuple[int, float]] = field(default_factory=dict)  # app → number of its last self-heal, time at which that sync ended
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
@@ -79,7 +78,7 @@ class Applications(Controller):
             return None
         if not is_active(app):
             return self._delete_resources(world, now, app)
-        due = self._remove_refresh_request(world, now, app)
+        due = self._remove_refresh_request(world, app)
         if due is not None:
             return due
         app = self.get(world, "Application", NAMESPACE, key[0]) or app
@@ -93,16 +92,13 @@ class Applications(Controller):
 
     # ---- comparison ----
 
-    def _remove_refresh_request(self, world: Simulation, now: float, app: Object) -> float | None:
+    def _remove_refresh_request(self, world: Simulation, app: Object) -> float | None:
         """Removes the refresh annotation after 0.06 s."""
-        name = app["metadata"]["name"]
         if REFRESH not in app["metadata"].get("annotations", {}):
-            self.refresh_until.pop(name, None)
+            self.delays.pop(key_of(app), None)
             return None
-        due = self.refresh_until.setdefault(name, now + 0.06)
-        if now < due:
+        if due := self.busy_until(world, key_of(app), 0.06):
             return due
-        del self.refresh_until[name]
         self.patch(world, app, {"metadata": {"annotations": {REFRESH: None}}})
         return None
 

@@ -7,7 +7,7 @@ facts/argo-cd#leftovers-of-the-last-operation.
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
-from portkey_migrate.lab.controllers.controller import Controller, is_active
+from portkey_migrate.lab.controllers.controller import Controller, is_active, key_of
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.objects.kinds import KINDS
@@ -168,7 +168,6 @@ def apply(
 
 
 def _apply(world: Simulation, controller: Controller, one: Resource, options: Iterable[str]) -> str:
-    manifest = one.desired or {}
     if not world.store.serves(controller.cluster, one.kind):
         where = f"The Kubernetes API could not find {KINDS[one.kind].group}/{one.kind} for requested resource {one.namespace}/{one.name}"
         return f'{where}. Make sure the "{one.kind}" CRD is installed on the destination cluster.'
@@ -176,14 +175,19 @@ def _apply(world: Simulation, controller: Controller, one: Resource, options: It
         if "CreateNamespace=true" not in options:
             return f'namespaces "{one.namespace}" not found'
         make(world, controller.cluster, {"kind": "Namespace", "metadata": {"name": one.namespace}}, controller.by)
-    live = controller.get(world, one.kind, one.namespace, one.name)
+    if apply_manifest(world, controller, one.desired or {}):
+        return ""
+    return f'{KINDS[one.kind].resource} "{one.name}" is forbidden: namespace {one.namespace} is being terminated'
+
+
+def apply_manifest(world: Simulation, controller: Controller, manifest: Object) -> bool:
+    """Creates the object, or gives the live one the fields of the manifest. False if its namespace accepts no new object."""
+    live = controller.get(world, manifest["kind"], *key_of(manifest))
     if live is None:
-        created = controller.create(world, one.kind, with_server_defaults(world, controller.cluster, manifest))
-        return "" if created is not None else f'{KINDS[one.kind].resource} "{one.name}" is forbidden: namespace {one.namespace} is being terminated'
-    updated = overlay(live, manifest)
-    if updated != live:
+        return controller.create(world, manifest["kind"], with_server_defaults(world, controller.cluster, manifest)) is not None
+    if (updated := overlay(live, manifest)) != live:
         controller.replace(world, updated)
-    return ""
+    return True
 
 
 def _prune(world: Simulation, controller: Controller, one: Resource) -> None:

@@ -16,7 +16,7 @@ from portkey_migrate.lab.api.updates import field_paths
 from portkey_migrate.lab.commands.command_line import seconds
 from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
-from portkey_migrate.lab.gitops.argocd_sync import overlay
+from portkey_migrate.lab.gitops.argocd_sync import apply_manifest, overlay
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, merge_patch, timestamp
 from portkey_migrate.lab.platform import releases
@@ -302,7 +302,8 @@ class HelmReleases(Controller):
         chart = releases.rendered(wanted["chart"], str(wanted["version"]), objects)
         is_current = bool(revisions) and releases.content(revisions[-1])["chart"] == chart
         if not is_current or release["spec"].get("driftDetection", {}).get("mode") == "enabled":
-            self._apply(world, objects)
+            for manifest in objects:
+                apply_manifest(world, self, manifest)
         if not is_current:
             secret = releases.secret(_name(release), key[0], len(revisions) + 1, "deployed", chart, objects, now)
             self.create(world, "Secret", secret)
@@ -331,14 +332,6 @@ class HelmReleases(Controller):
 
     def _revisions(self, world: Simulation, release: Object) -> list[Object]:
         return releases.revisions(self.list(world, "Secret", release["metadata"]["namespace"]), _name(release))
-
-    def _apply(self, world: Simulation, objects: Iterable[Object]) -> None:
-        for one in objects:
-            live = self.get(world, one["kind"], one["metadata"]["namespace"], one["metadata"]["name"])
-            if live is None:
-                self.create(world, one["kind"], with_server_defaults(world, self.cluster, one))
-            elif (updated := overlay(live, one)) != live:
-                self.replace(world, updated)
 
     def _uninstall(self, world: Simulation, release: Object) -> None:
         for one in [*self._render(world, release), *self._revisions(world, release)]:

@@ -84,7 +84,6 @@ class Talos:
     world: Simulation
     version: str = "v1.12.3"  # of talosctl and of new machines; a command sets that of its plan
     running: dict[str, Running] = field(default_factory=dict)
-    boots: dict[str, int] = field(default_factory=dict)
     clusters: list[Cluster] = field(default_factory=list)
     stopped_disks: dict[str, StoppedDisk] = field(default_factory=dict)  # by volume
     stuck_learners: bool = False  # learners never catch up with the leader
@@ -131,7 +130,6 @@ class Talos:
     # ---- starting and stopping ----
 
     def boot(self, machine: Machine, disk: Disk | None) -> None:
-        self.boots[machine.name] = self.boots.get(machine.name, 0) + 1
         one = self.running[machine.name] = Running(machine.name)
         if disk is not None:
             one.config = Config(disk.content.get("config", []))

@@ -281,11 +281,6 @@ class Store:
                 if shelf.get(key) is not obj:
                     self._store(cluster, kind, shelf.get(key), obj, by, "restore", 200)
 
-    def compact(self, cluster: str) -> None:
-        """Forgets all changes. An older watch gets a 410."""
-        self.history[cluster] = []
-        self.oldest_version[cluster] = self.versions[cluster]
-
     # ---- private ----
 
     def _checked_object(self, cluster: str, kind: str, namespace: str, name: str, uid: str = "") -> Object:

@@ -175,7 +175,6 @@ class CertManager(Controller):
     kinds = frozenset({"Ingress", "Secret"})
 
     orders: list[tuple[float, str]] = field(default_factory=list)  # time and host of each certificate that was issued
-    issued_at: dict[Key, float] = field(default_factory=dict)  # Secret → when its certificate is there
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Ingress" and new is not None:
@@ -198,10 +197,8 @@ class CertManager(Controller):
             if self.get(world, "Certificate", namespace, name) is None:
                 spec = {"secretName": name, "dnsNames": list(tls["hosts"]), "issuerRef": {"kind": "ClusterIssuer", "name": "letsencrypt"}}
                 self.create(world, "Certificate", {"metadata": {"name": name, "namespace": namespace}, "spec": spec, "status": {}})
-            issued = self.issued_at.setdefault((namespace, name), now + world.latency("certificate", self.cluster))
-            if now < issued:
+            if issued := self.busy_until(world, (namespace, name), world.latency("certificate", self.cluster)):
                 return issued
-            del self.issued_at[namespace, name]
             self.orders.append((now, host))
             number = f"{host} {self.cluster} {len(self.orders)}"
             data = {"tls.crt": certificate(world, number), "tls.key": secret_value(world, f"{number}-key")}

@@ -5,7 +5,7 @@ Reproduces facts/platform-components#operators-revert-changes and facts/simplifi
 
 import hashlib
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from portkey_migrate.lab.api.admission import refusal
 from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, owner_name, owner_reference
@@ -122,7 +122,6 @@ class RunnerSets(Controller):
     _SET, _ROLE = "actions.github.com/scale-set-name", "app.kubernetes.io/component"
 
     runners: int = 0
-    ends_at: dict[str, float] = field(default_factory=dict)  # uid of a runner that is not wanted any more → when its workflow ends
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "AutoscalingRunnerSet":
@@ -142,10 +141,8 @@ class RunnerSets(Controller):
         pods = [one for one in self.list(world, "Pod") if is_active(one) and self._is_one_of(one, key, role)]
         for pod in pods[count:]:
             left = world.latency("job", self.cluster) if role == "runner" and is_ready(pod) else 0.0  # a runner finishes its workflow
-            end = self.ends_at.setdefault(pod["metadata"]["uid"], now + left)
-            if now < end:
+            if end := self.busy_until(world, (pod["metadata"]["uid"],), left):
                 return end
-            del self.ends_at[pod["metadata"]["uid"]]
             self.delete(world, pod)
         return self._create(world, now, key, role, spec) if len(pods) < count else None
 

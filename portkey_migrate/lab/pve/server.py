@@ -292,7 +292,6 @@ class Pve(Reads):
         if snapshot.k3s is not None:
             restore_disk(self.world, vm.machine, snapshot.k3s)
         vm.parent = name
-        vm.times_rolled_back += 1
 
     # ---- tasks ----
 

@@ -112,7 +112,6 @@ class Vm:
     lock: str = ""  # snapshot, snapshot-delete, rollback or backup
     parent: str = ""  # the snapshot that the running state is based on
     snapshots: list[Snapshot] = field(default_factory=list)
-    times_rolled_back: int = 0
 
     @property
     def status(self) -> str:

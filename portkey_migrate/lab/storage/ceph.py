@@ -136,7 +136,6 @@ class Ceph:
             if client is not None and client.frozen is None:
                 self._end_writes(world, image, client)
                 client.frozen = world.now
-        world.environment.users.update(world)
 
     def thaw_client(self, world: Simulation, at: NodeKey) -> None:
         """The node's clients register again and continue to write, unless they are on the blocklist.
@@ -150,7 +149,6 @@ class Ceph:
             client.frozen = None
             if client.writes:
                 client.opened = world.now
-        world.environment.users.update(world)
 
     def end_client(self, world: Simulation, at: NodeKey) -> None:
         """A node was switched off, with all its clients."""
@@ -160,7 +158,6 @@ class Ceph:
                 self._end_writes(world, image, client)
                 client.frozen = world.now if client.frozen is None else client.frozen
                 image.ended.append(client)
-        world.environment.users.update(world)
 
     def watchers(self, world: Simulation, image: Image) -> list[Client]:
         """As `rbd status` lists them."""
@@ -179,9 +176,6 @@ class Ceph:
         snapshot = Snapshot(max((one.id for one in image.snapshots), default=3) + 1, name, world.now, self.content(world, image))
         image.snapshots.append(snapshot)
         return snapshot
-
-    def roll_back(self, world: Simulation, image: Image, snapshot: Snapshot) -> None:
-        image.base, image.since = snapshot.content, world.now
 
     # ---- the blocklist ----
 

@@ -83,7 +83,8 @@ def test_photo_is_lost_if_the_database_does_not_know_it(operator: Operator, worl
     snapshot = world.ceph.snapshot(world, image, "then")
     operator.wait(20)
     assert data_audit.lost_writes(world, "immich", world.started) == 0
-    world.ceph.roll_back(world, image, snapshot)
+    image.base = snapshot.content
+    image.since = world.now
     assert data_audit.lost_writes(world, "immich", world.started) == 20
 
 

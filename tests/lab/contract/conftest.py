@@ -101,7 +101,8 @@ class _Lab:
         """Advance to the next event or to the end of a watch, but not beyond `until`. Return False if there is none."""
 
         def advanced() -> bool:
-            times = [time_ for time_ in (self.world.next_time, self.https_server.next_timeout()) if time_ is not None and time_ >= self.world.now]
+            ends = [connection.watch.until for connection in self.https_server.connections if connection.watch is not None]
+            times = [time_ for time_ in (self.world.next_time, *ends) if time_ is not None and time_ >= self.world.now]
             time_ = min(times, default=None)
             if time_ is None or time_ > until:
                 return False
@@ -115,7 +116,9 @@ class _Lab:
         return float(self._run(lambda: self.world.now))
 
     def compact(self) -> None:
-        self._run(lambda: self.world.store.compact("lab"))
+        """Forget all changes, so that an older watch gets a 410."""
+        store = self.world.store
+        self._run(lambda: store.oldest_version.update(store.versions))
 
     def close(self) -> None:
         def stop() -> None:

@@ -146,14 +146,17 @@ def test_control_plane_that_has_waited_30_minutes_joins_only_after_its_restart(s
 def test_control_plane_reboots_only_while_it_waits_for_its_bootstrap(shell: Shell) -> None:
     """It does not wait for a network plugin."""
     shell.install("metal2")
-    boots = shell.world.talos.boots["metal2"]
+    running = shell.world.talos.running
+    first_boot = running["metal2"]
     shell.wait(69 * 60)
-    assert shell.world.talos.boots["metal2"] == boots
+    assert running["metal2"] is first_boot
     shell.wait(10 * 60)
-    assert shell.world.talos.boots["metal2"] == boots + 1
+    second_boot = running["metal2"]
+    assert second_boot is not first_boot
     shell.bootstrap()
     shell.wait(3 * 3600)
-    assert (shell.stage("metal2"), shell.world.talos.boots["metal2"]) == ("running", boots + 1)
+    assert running["metal2"] is second_boot
+    assert shell.stage("metal2") == "running"
 
 
 def test_copied_world_develops_equally(shell: Shell) -> None:

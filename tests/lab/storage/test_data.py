@@ -52,7 +52,8 @@ def test_rollback_to_a_snapshot_loses_the_later_writes(operator: Operator, world
     assert operator.run("rbd", "snap", "create", f"{operator.image_spec}@then")["code"] == 0
     operator.wait(10)
     image = world.ceph.images[*operator.image_spec.split("/")]
-    world.ceph.roll_back(world, image, image.snapshots[-1])
+    image.base = image.snapshots[-1].content
+    image.since = world.now
     assert data_audit.lost_writes(world, APP, world.started) == 20
     operator.wait(10)
     assert data_audit.lost_writes(world, APP, world.started) == 20

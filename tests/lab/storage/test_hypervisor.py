@@ -93,7 +93,7 @@ def test_vm_is_rolled_back_by_a_task(pve: Pve, world: Simulation) -> None:
     upid = data(call(pve, "POST", "/nodes/gondor/qemu/104/snapshot/one/rollback"))
     world.run_until(world.now + 61)
     assert task_status(pve, upid)["exitstatus"] == "OK"
-    assert pve.vms[104].times_rolled_back == 1
+    assert (pve.vms[104].parent, pve.vms[104].status) == ("one", "stopped")
 
 
 @pytest.mark.parametrize(

@@ -94,7 +94,8 @@ def test_vm_is_rolled_back_to_its_snapshot(host: Host) -> None:
     while adapter.task(106, name=f"{KEY}/rollback")["status"] == "running":
         host.sleep(1.0)
     assert [restore.compare(client.read(restore.ref)) for client in (adapter, host.client())] == ["after", "before"]
-    assert (host.pve.vms[106].times_rolled_back, host.pve.vms[106].status) == (1, "stopped")
+    rollbacks = [task.exitstatus for task in host.pve.tasks.values() if task.type == "qmrollback"]
+    assert (rollbacks, host.pve.vms[106].status) == (["OK"], "stopped")
     assert next(request.body for request in host.mutating_requests() if request.path.endswith("/rollback")) == "start=0"
 
 

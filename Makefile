@@ -69,13 +69,14 @@ proved: .venv/.browser-ready ## How much of the long suites has passed on this c
 SYSTEM_MODULES := ctypes|errno|fcntl|mmap|os|resource|select|selectors|signal|socket|sys|termios|time
 SYSTEM_CALLERS = $(shell grep -rlE --include='*.py' --exclude-dir=volume_copy '^ *(import|from) ($(SYSTEM_MODULES))( |$$)' portkey_migrate)
 
-lint: $(READY) ## ruff, mypy for Linux and macOS, and the import rules
+lint: $(READY) ## ruff, mypy for Linux and macOS, the import rules, and the rules for earlier releases
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy --platform linux
 	@$(BIN)/mypy --platform darwin --python-version 3.15 --config-file= --cache-dir .mypy_cache/darwin --explicit-package-bases \
 		--follow-imports skip --no-site-packages --ignore-missing-imports --no-strict-optional --disable-error-code has-type $(SYSTEM_CALLERS)
 	@$(BIN)/lint-imports
+	@$(BIN)/python -m tests.releases.lint
 
 servers: $(READY) ## Install the API server and etcd for `bench` and the suite conformance (once)
 	@$(BIN)/python -m tests.e2e.programs --servers

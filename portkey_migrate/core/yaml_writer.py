@@ -7,7 +7,7 @@ and PyYAML quotes only the first kind. So text has quotes unless it has a shape 
 import math
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -70,6 +70,11 @@ def value(data: Any) -> str:
 def typed(text: str) -> bool | int | str:
     """The number or the truth value that a setting has as a text."""
     return int(text) if text.isdecimal() else {"true": True, "false": False}.get(text, text)
+
+
+class Setting(NamedTuple):
+    value: Any
+    comment: str = ""
 
 
 def entry(key: str, data: Any, comment: str = "") -> str:

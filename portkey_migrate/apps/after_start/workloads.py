@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.apps.after_start.vault import has_auto_unseal, is_server
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import programs_of
+from portkey_migrate.core.cluster.workloads import container_statuses
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, AppInventory, Inventory, Member, value_at
 from portkey_migrate.core.model.plan import AfterStart
@@ -26,8 +27,7 @@ class Attended(NamedTuple):
     def run_of(self, pod: Pod) -> str:
         """Identifies this run of the container, because a restart needs the person again; "" if it does not run."""
         name = self.entry.container or pod["spec"]["containers"][0]["name"]
-        statuses = [*(value_at(pod, "status.containerStatuses") or ()), *(value_at(pod, "status.initContainerStatuses") or ())]
-        status = next((status for status in statuses if status["name"] == name), None)
+        status = next((status for status in container_statuses(pod) if status["name"] == name), None)
         if "deletionTimestamp" in pod["metadata"] or value_at(status, "state.running") is None:
             return ""
         return f"{pod['metadata']['uid']}/{name}/{value_at(status, 'restartCount')}"

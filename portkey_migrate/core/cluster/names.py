@@ -26,6 +26,7 @@ JOURNAL_SECRET = "portkey-migrate-journal"  # noqa: S105 (the name of the first 
 
 ARGOCD = "argocd"  # its name in the plan
 FLUX = "flux"  # its name in the plan
+DNS_PORT = 53
 LOCAL_PATH = "local-path"
 CEPH_RBD = "ceph-rbd"  # Ceph's block storage through ceph-csi: its name in the plan
 ROOK_MONITORS = "rook-ceph-mon-endpoints"  # the ConfigMap with the addresses of the monitors, in Rook's namespace

@@ -114,6 +114,10 @@ def containers_of(pods: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     return [*(pods.get("initContainers") or []), *(pods.get("containers") or [])]
 
 
+def container_statuses(pod: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    return [*(value_at(pod, "status.initContainerStatuses") or []), *(value_at(pod, "status.containerStatuses") or [])]
+
+
 def pod_spec(kind: str, workload: Mapping[str, Any] | None) -> Mapping[str, Any]:
     """The spec of the Pods that a workload creates; empty if an operator decides it."""
     template = workload_kind(kind).template

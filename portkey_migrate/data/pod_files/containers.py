@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.programs import Program, programs_of, running_programs
-from portkey_migrate.core.cluster.workloads import owner_of
+from portkey_migrate.core.cluster.workloads import container_statuses, owner_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.databases.servers import problem_in
 from portkey_migrate.inspection.workloads.in_containers import exec_in, live_entries
@@ -171,8 +171,7 @@ def containers_of(context: Context, side: str, pod: Mapping[str, Any]) -> Iterat
 
 
 def _state(pod: Mapping[str, Any], spec: Mapping[str, Any]) -> Mapping[str, Any]:
-    statuses = (status for key in ("containerStatuses", "initContainerStatuses") for status in value_at(pod, f"status.{key}") or ())
-    return next((status.get("state") or {} for status in statuses if status["name"] == spec["name"]), {})
+    return next((status.get("state") or {} for status in container_statuses(pod) if status["name"] == spec["name"]), {})
 
 
 def _seconds(time: str | None) -> float:

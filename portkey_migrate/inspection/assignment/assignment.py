@@ -128,18 +128,15 @@ class Assignment:
         routes = [key for key in self.unaccounted() if self.external.needs_no_workload(key)]
         services = {key for key in self.external.keys if self.places[key].assignment == "unassigned"} | self._called_beside_platform()
         services = set(filter(self.external.destinations, services))
-        for route in routes:
-            services -= self.external.behind(route)
+        services -= {*self.external.behind(route) for route in routes}
         return without_workloads([*routes, *services], self.index, self.deployers, self.apps)
 
     def _called_beside_platform(self) -> set[ObjectKey]:
         """The external Services in namespaces of the platform that apps call, and that no chart brings."""
         beside = (key for key in self.external.keys if self.places[key].assignment == "platform")
         by_hand = {key for key in beside if not is_platform_object(key, self.index) and not self.deployers.release_of(key)}
-        called: set[ObjectKey] = set()
-        for app in self.apps.values() if by_hand else ():
-            called.update(*map(self.calls_of, app.workloads))
-        return by_hand & called
+        workloads = [*app.workloads for app in self.apps.values() if by_hand]
+        return by_hand & {*self.calls_of(workload) for workload in workloads}
 
     def pods_of(self, workload: ObjectKey) -> Sequence[Pods]:
         """The Pods of a workload: its template, or those of what its operator has created."""

@@ -70,16 +70,11 @@ class ExternalServices:
         return not any("targetRef" in endpoint for endpoint in self._endpoints(service))
 
     def _endpoints(self, service: ObjectKey) -> list[Object]:
-        endpoints: list[Object] = []
-        for endpoint_slice in self._slices.get(service, ()):
-            endpoints += endpoint_slice.get("endpoints") or ()
-        return endpoints
+        return [*(endpoint_slice.get("endpoints") or ()) for endpoint_slice in self._slices.get(service, ())]
 
     def _backends(self, route: ObjectKey) -> set[ObjectKey]:
-        services: set[ObjectKey] = set()
-        for rule in rules_of(route, self._index.objects):
-            services.update(backend.service for backend in rule.backends)
-        return services
+        backends = [*rule.backends for rule in rules_of(route, self._index.objects)]
+        return {backend.service for backend in backends}
 
 
 def _service_of(endpoint_slice: Object) -> ObjectKey:

@@ -131,11 +131,8 @@ class References:
 
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
         """The Services that a workload names in its settings."""
-        called: set[ObjectKey] = set()
-        for program in self._index.programs_of(workload):
-            for text in program.texts:
-                called |= self._services_in(text, workload.namespace)
-        return called
+        texts = [*program.texts for program in self._index.programs_of(workload)]
+        return {*self._services_in(text, workload.namespace) for text in texts}
 
     def _services_in(self, text: str, namespace: str) -> set[ObjectKey]:
         """A text is searched once, because many workloads can mount one large ConfigMap."""

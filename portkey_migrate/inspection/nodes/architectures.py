@@ -5,10 +5,10 @@ No registry is asked in a home whose machines all have one architecture.
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import partial
+from itertools import batched
 from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import Context, is_ready
-from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -16,7 +16,7 @@ from portkey_migrate.core.ports import Ports
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, architecture_on_talos
-from portkey_migrate.inspection.workloads.images import digests_of, image_ids
+from portkey_migrate.inspection.workloads.images import digests_of, image_ids, images_of
 from portkey_migrate.systems.registry import Registry, parse
 
 LOSS = "architecture"  # the name of the known loss
@@ -41,10 +41,6 @@ def architectures_in(on_k3s: Iterable[Object], on_talos: Iterable[Object]) -> se
     return {*before, *map(architecture_on_talos, before), *map(architecture_of, on_talos)} - {""}
 
 
-def images_of(spec: Object) -> list[str]:
-    return [container["image"] for container in containers_of(spec) if container.get("image")]
-
-
 def lacking_images(spec: Object, node: Object, builds: Mapping[str, Builds]) -> list[str]:
     """The images of a Pod that are known not to exist for a node."""
     known = (image for image in images_of(spec) if image in builds and not builds[image].doubt)
@@ -66,8 +62,7 @@ class BuildReader:
             return {}
         images = sorted({*_images_of_workloads(assignment, workloads)})
         new = [image for image in images if image not in self._known]
-        for start in range(0, len(new), _AT_ONCE):
-            batch = new[start : start + _AT_ONCE]
+        for batch in batched(new, _AT_ONCE, strict=False):
             results = self._ports.tasks.run_all([("read", partial(self._builds, image, assignment, wanted)) for image in batch])
             for image, result in zip(batch, results, strict=True):
                 if isinstance(result, Exception):

@@ -19,6 +19,7 @@ from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.deployers import DEPLOYER_KINDS, K3S_CHART, is_deployer
 from portkey_migrate.inspection.assignment.objects import CLAIM, ObjectMeta, is_common_namespace, is_custom, products_of, short_kind
 from portkey_migrate.inspection.network.routes import ROUTE_KINDS
+from portkey_migrate.inspection.nodes.node_liveness import claims_of
 from portkey_migrate.inspection.objects.address_requests import requests_of
 from portkey_migrate.inspection.objects.object_rules import is_still_to_copy, is_unknown
 from portkey_migrate.inspection.objects.writers import SEALING_KEY, original_of
@@ -61,9 +62,7 @@ class Fates:
         self.origins = Origins(assignment, terms.tasks)
         self._named = named_in_copies(terms.tasks)
         self._has_last_task = any(task.method == COPY_WHAT_ACTS_OUTSIDE for task in terms.tasks)
-        self._component_of: dict[ObjectKey, Component] = {}
-        for component in self.components:
-            self._component_of |= dict.fromkeys(component.workloads, component)
+        self._component_of = {**dict.fromkeys(component.workloads, component) for component in self.components}
         self._settled = {key: fate for key in assignment.objects if (fate := self._settle(key)) is not None}
         #: What is copied unless an exception applies.
         self.candidates = {key for key in assignment.objects if key not in self._settled and key.kind != "Namespace"}
@@ -364,5 +363,4 @@ def is_setting_in_any_chart(key: ObjectKey) -> bool:
 
 def _is_mounted_by_name(claim: ObjectKey, workload: ObjectKey, assignment: Assignment) -> bool:
     """A StatefulSet makes the PVCs of its templates itself."""
-    volumes = chain.from_iterable(pods.spec.get("volumes") or () for pods in assignment.pods_of(workload))
-    return any(value_at(volume, "persistentVolumeClaim.claimName") == claim.name for volume in volumes)
+    return any(claim.name in claims_of({"spec": pods.spec}) for pods in assignment.pods_of(workload))

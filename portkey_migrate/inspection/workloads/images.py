@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context, is_ready
-from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec
+from portkey_migrate.core.cluster.workloads import WORKLOADS, container_statuses, containers_of, pod_spec
 from portkey_migrate.core.model import AppInventory, Fields, Member, Ref, value_at
 from portkey_migrate.core.model.results import Details
 from portkey_migrate.inspection.nodes.waiting import before_the_drain
@@ -88,8 +88,7 @@ def images_from_the_disk(pod: Mapping[str, Any]) -> Iterator[str]:
 
 def image_ids(pod: Mapping[str, Any]) -> dict[str, str]:
     """Container → the image from which the kubelet has created it."""
-    statuses = (status for part in ("initContainerStatuses", "containerStatuses") for status in value_at(pod, f"status.{part}") or [])
-    return {status["name"]: status["imageID"] for status in statuses if status.get("imageID")}
+    return {status["name"]: status["imageID"] for status in container_statuses(pod) if status.get("imageID")}
 
 
 def imported_images(context: Context, workload: Ref) -> dict[str, str]:
@@ -117,8 +116,8 @@ def changed_images(kind: str, workload: Mapping[str, Any], image_of: Callable[[s
     return fields
 
 
-def images_of(pods: Mapping[str, Any]) -> set[str]:
-    return {str(container["image"]) for container in containers_of(pods)}
+def images_of(pods: Mapping[str, Any]) -> list[str]:
+    return [container["image"] for container in containers_of(pods) if container.get("image")]
 
 
 def has_data(inventory: AppInventory) -> bool:

@@ -2,6 +2,7 @@
 
 import re
 
+from portkey_migrate.core.cluster.names import DNS_PORT
 from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.model import value_at
 from portkey_migrate.inspection.assignment.assignment import AssignedApp, Assignment
@@ -15,7 +16,6 @@ _AUTOMATION = r"home-?(assistant|automation|bridge)|openhab|domoticz|iobroker|no
 _ESSENTIAL = re.compile(f"{VPN}|{_DNS}|{_LOGIN}|{_PASSWORDS}|{_AUTOMATION}")
 _CRITICAL = re.compile(f"{_PASSWORDS}|{_AUTOMATION}")
 _STAGES = {2: re.compile(r"zigbee|zwave|deconz|matter-server|2mqtt"), 1: re.compile(r"mosquitto|emqx|mqtt"), 3: re.compile(_AUTOMATION)}
-_DNS_PORT = 53
 #: Of DNS, DHCP, IPsec, OpenVPN, MQTT and WireGuard.
 _PORTS = {53, 67, 500, 1194, 1883, 51820}
 
@@ -49,9 +49,9 @@ def serves_dns_at_its_node(app: AssignedApp, assignment: Assignment) -> bool:
     """Whether a Pod opens port 53 of its node. One in the network of its node need not declare that port."""
     for program in assignment.programs_of(*app.workloads):
         ports = program.spec.get("ports") or ()
-        if any(port.get("hostPort") == _DNS_PORT for port in ports):
+        if any(port.get("hostPort") == DNS_PORT for port in ports):
             return True
-        is_server = any(port.get("containerPort") == _DNS_PORT for port in ports) or re.search(_DNS, image_name(program.image))
+        is_server = any(port.get("containerPort") == DNS_PORT for port in ports) or re.search(_DNS, image_name(program.image))
         if is_server and program.pods.get("hostNetwork"):
             return True
     return False

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import FENCE
+from portkey_migrate.core.cluster.workloads import container_statuses
 from portkey_migrate.core.errors import LogExcerpt, NotServed, Unreachable
 from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import Observation, Ref, value_at
@@ -122,7 +123,7 @@ def pending_warning(context: Context, ref: Ref, pod: Mapping[str, Any]) -> str:
 
 def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> list[LogExcerpt]:
     """The end of the failing container's log, and of the one before its last restart. Empty if no container has started yet."""
-    containers = [(ObjectMeta(pod).name, status) for pod in pods if not is_ready(pod) for status in _container_statuses(pod) if _has_log(status)]
+    containers = [(ObjectMeta(pod).name, status) for pod in pods if not is_ready(pod) for status in container_statuses(pod) if _has_log(status)]
     if not containers:
         return []
     pod, status = next((entry for entry in containers if _last_run(entry[1]).get("exitCode")), containers[0])
@@ -145,10 +146,6 @@ def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, An
     return out
 
 
-def _container_statuses(pod: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    return [*(value_at(pod, "status.initContainerStatuses") or []), *(value_at(pod, "status.containerStatuses") or [])]
-
-
 def _has_log(status: Mapping[str, Any]) -> bool:
     """Whether a container that is not ready has run (facts/kubernetes#container-logs)."""
     return not status.get("ready") and any(value_at(status, path) for path in ("state.running", "state.terminated", "lastState.terminated"))
@@ -165,7 +162,7 @@ def problems_of(pod: Mapping[str, Any]) -> Iterator[str]:
     scheduled = condition_of(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         yield _text(scheduled.get("reason"), scheduled.get("message"))
-    for status in _container_statuses(pod):
+    for status in container_statuses(pod):
         waiting = value_at(status, "state.waiting") or {}
         if waiting.get("reason") and waiting["reason"] not in _STARTING:
             yield _text(f"container {status.get('name')}: {waiting['reason']}", waiting.get("message"))
@@ -184,7 +181,7 @@ def hanging_containers(pod: Mapping[str, Any]) -> Iterator[str]:
 
 def is_refused(pod: Mapping[str, Any]) -> bool:
     """Whether the kubelet has rejected a Pod or one of its containers, for a reason that does not pass by itself."""
-    waiting = [value_at(status, "state.waiting") or {} for status in _container_statuses(pod)]
+    waiting = [value_at(status, "state.waiting") or {} for status in container_statuses(pod)]
     is_rejected = value_at(pod, "status.phase") == "Failed" and bool(value_at(pod, "status.reason"))
     return is_rejected or any(state.get("reason") in _FINAL or "has runAsNonRoot" in state.get("message", "") for state in waiting)
 
@@ -207,7 +204,7 @@ def cannot_start(pods: Sequence[Mapping[str, Any]]) -> bool:
 
 
 def _keeps_crashing(pod: Mapping[str, Any], since: str) -> bool:
-    restarted = (status for status in _container_statuses(pod) if status.get("restartCount", 0) >= _RESTARTS and not status.get("ready"))
+    restarted = (status for status in container_statuses(pod) if status.get("restartCount", 0) >= _RESTARTS and not status.get("ready"))
     runs = (_last_run(status) for status in restarted)
     return not any(hanging_containers(pod)) and any(str(run.get("startedAt") or "") > since for run in runs)
 

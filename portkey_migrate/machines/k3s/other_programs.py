@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import DNS_PORT
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
@@ -25,7 +26,6 @@ from portkey_migrate.systems.k3s.k3s_service import Read
 from portkey_migrate.systems.k3s.listeners import ANY_ADDRESS, Listener, read_containers, read_listeners
 from portkey_migrate.systems.k3s.own_jobs import read_own_jobs
 
-_DNS_PORT = 53
 _SHOWN = 12
 #: They belong to Kubernetes or to each Linux, or another check names them: DHCP, time servers and tunnels. Linux cuts a name at 15 characters.
 _USUAL_PROGRAMS = re.compile(
@@ -55,7 +55,7 @@ class _Way(NamedTuple):
 
     title: str
     name: str  # in `accept-losses`
-    port: int = _DNS_PORT
+    port: int = DNS_PORT
 
 
 @check(
@@ -136,7 +136,7 @@ def _ways(context: Context, names: Collection[str], ports: Collection[int]) -> I
     """`names`: that of the node, and its addresses."""
     if ports:
         yield from _services(context, names, ports)
-    if _DNS_PORT in ports:
+    if DNS_PORT in ports:
         yield from _dns_settings(context, names)
 
 

@@ -20,12 +20,12 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import Object, ObjectMeta
 from portkey_migrate.inspection.assignment.reading import read_assignment
-from portkey_migrate.inspection.nodes.architectures import LOSS, Builds, architecture_of, architectures_in, images_of, lacking_images, read_builds
+from portkey_migrate.inspection.nodes.architectures import LOSS, Builds, architecture_of, architectures_in, lacking_images, read_builds
 from portkey_migrate.inspection.nodes.node_liveness import nodes_of
 from portkey_migrate.inspection.nodes.on_talos import ARCHITECTURE, ARM_32, is_from_git, named_nodes
 from portkey_migrate.inspection.nodes.placement import is_selected, places_of
 from portkey_migrate.inspection.nodes.talos_nodes import patch_lines, talos_nodes
-from portkey_migrate.inspection.workloads.images import images_from_the_disk, short_reference
+from portkey_migrate.inspection.workloads.images import images_from_the_disk, images_of, short_reference
 from portkey_migrate.machines.drain import pods_on
 from portkey_migrate.systems.helm import texts_in
 

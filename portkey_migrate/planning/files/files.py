@@ -15,7 +15,7 @@ from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.plan.secrets import is_secret_key
 from portkey_migrate.core.text import listed
-from portkey_migrate.core.yaml_writer import decide, entry, one_of, value
+from portkey_migrate.core.yaml_writer import Setting, decide, entry, one_of, value
 from portkey_migrate.data.memory.recognition import CACHE, DATA, workloads_to_decide
 from portkey_migrate.inspection.assignment.assignment import Assignment
 from portkey_migrate.inspection.assignment.objects import CLAIM
@@ -41,7 +41,7 @@ from portkey_migrate.planning.order.order_patches import order_files
 from portkey_migrate.planning.platform import charts, cilium, copied, doubts, gitops, ingress, installs, talos_pools
 from portkey_migrate.planning.platform.addresses import AT_NODES, serves_at_nodes
 from portkey_migrate.planning.talos import machine_patches, schematics
-from portkey_migrate.planning.talos.machine_settings import Setting, common_settings, own_settings
+from portkey_migrate.planning.talos.machine_settings import common_settings, own_settings
 from portkey_migrate.systems.talos.documents import SCHEMATIC
 from portkey_migrate.systems.talos.network import K3S_PODS
 

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import is_finished
+from portkey_migrate.core.cluster.names import DNS_PORT
 from portkey_migrate.core.cluster.workloads import claims_of_pods, pod_spec
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -26,8 +27,6 @@ from portkey_migrate.inspection.nodes.placement import device_of, quantity
 from portkey_migrate.inspection.storage.folder_access import FolderAccesses
 from portkey_migrate.planning.k3s.machines import Machine
 from portkey_migrate.systems.kube.volume_place import path_of
-
-_DNS_PORT = 53
 
 
 class LocalData(NamedTuple):
@@ -102,7 +101,7 @@ def _repelling_pods(users: Sequence[Object], pods: Sequence[Object]) -> list[Obj
 
 def _pulls_without_dns(assignment: Assignment, app: str, specs: Sequence[Object]) -> bool:
     ports = [*(value_at(assignment.objects[key], "spec.ports") or ()) for key in assignment.apps[app].of_kind("Service")]
-    return any(port["port"] == _DNS_PORT for port in ports) and any(map(pulls_at_each_start, specs))
+    return any(port["port"] == DNS_PORT for port in ports) and any(map(pulls_at_each_start, specs))
 
 
 def _mounts(pod: Object, data: Data) -> bool:

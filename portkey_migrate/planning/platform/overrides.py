@@ -7,13 +7,13 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import IPv4Network
-from typing import Any, NamedTuple
+from typing import Any
 
 from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.cluster.names import LOCAL_PATH, is_default_class
 from portkey_migrate.core.model import flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.yaml_writer import decide
+from portkey_migrate.core.yaml_writer import Setting, decide
 from portkey_migrate.inspection.network.cluster_networks import FIXED_PLACES
 from portkey_migrate.inspection.network.route_addresses import published_addresses
 from portkey_migrate.inspection.storage.ways import LONGHORN
@@ -33,13 +33,8 @@ _DEFAULTS_OF_LOCAL_PATH = {"reclaimPolicy": "Delete", "volumeBindingMode": "Wait
 _QUESTIONS = ((re.compile(r"\.existingClaim$"), "this PVC is not copied"),)
 
 
-class Override(NamedTuple):
-    value: Any  # None: Talos does not get the value of K3s
-    reason: str
-
-
-def overrides_of(release: Release, home: Home) -> dict[str, Override]:
-    """The overrides of a release, by the path of each value."""
+def overrides_of(release: Release, home: Home) -> dict[str, Setting]:
+    """The overrides of a release, by the path of each value. None: Talos does not get the value of K3s."""
     values = flatten({field: value for field, value in release.values.items() if field != "sops"})
     replaced = {value_at(service, CLASS) for service in home.source.all("Service") if not private_class(service)}
     classes = [path for path, name in load_balancer_classes(release.values).items() if name in replaced]
@@ -53,19 +48,19 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
     for path, value, reason in _needed_on_talos(release, home) if release.has_usual_chart else ():
         own = values.get(prefix + path)
         if path == "args" and own:  # the other arguments stay, and are not written
-            found |= {} if any(value[0] in str(word) for word in own) else {f"{prefix}args[{len(own)}]": Override(value[0], reason)}
+            found |= {} if any(value[0] in str(word) for word in own) else {f"{prefix}args[{len(own)}]": Setting(value[0], reason)}
         elif own != value:
-            found[prefix + path] = Override(value, reason)
+            found[prefix + path] = Setting(value, reason)
     for path, value, reason in longhorn_values(release, home) if release.component.name == LONGHORN else ():
-        found[path] = _override(path, value, home) or Override(value, reason)
-    return found | {path: Override(value, reason) for path, value, reason in rook.without_pools(release, home)}
+        found[path] = _override(path, value, home) or Setting(value, reason)
+    return found | {path: Setting(value, reason) for path, value, reason in rook.without_pools(release, home)}
 
 
-def _address_on_talos(path: str, value: Any, home: Home) -> Override:
+def _address_on_talos(path: str, value: Any, home: Home) -> Setting:
     if path.endswith("externalIPs") and (staying := sorted(of_machines(home).intersection(texts_in(value)))):
-        return Override(staying, "the nodes keep these IP addresses")
+        return Setting(staying, "the nodes keep these IP addresses")
     is_kept = kept(home).intersection(texts_in(value))
-    return Override(None, "Cilium gives it the same IP address" if is_kept else "Talos has its own IP addresses")
+    return Setting(None, "Cilium gives it the same IP address" if is_kept else "Talos has its own IP addresses")
 
 
 def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
@@ -96,23 +91,23 @@ def _is_local_path_default(home: Home) -> bool:
     return "local-path" in defaults or not defaults or home.products[1].volumes == LOCAL_PATH
 
 
-def _override(path: str, value: Any, home: Home) -> Override | None:
+def _override(path: str, value: Any, home: Home) -> Setting | None:
     if path.endswith("defaultDataPath") and str(value).rstrip("/") != longhorn_disks.FOLDER:
         question = "a directory below /var/mnt that your machine configuration gives to Longhorn, or null to put all replicas on the system disk"
-        return Override(decide(question), "K3s uses a custom directory here, which may be on another disk")
+        return Setting(decide(question), "K3s uses a custom directory here, which may be on another disk")
     if _FOLDER.search(path):
-        return Override(None, "Talos uses the default directory")
+        return Setting(None, "Talos uses the default directory")
     texts, traces = list(texts_in(value)), traces_of_k3s(value, home)
     on_talos = {str(old): str(new) for old, new in home.networks_on_talos.items() if new is not None}
     if traces and texts == value and traces <= on_talos.keys() and all(map(_ADDRESS.fullmatch, texts)):
-        return Override([on_talos.get(text, text) for text in texts], "with the CIDRs of Talos")
+        return Setting([on_talos.get(text, text) for text in texts], "with the CIDRs of Talos")
     if re.search("nodeSelector|ffinity|nodeName", path):
         traces |= {"k3s", *(machine.name for machine in home.machines)}.intersection(texts)
     reasons = [f"it refers to {', '.join(sorted(traces))} of K3s"] if traces else []
     reasons += [reason for pattern, reason in _QUESTIONS if pattern.search(path)]
     reasons += ["it refers to a directory on a node"] if "hostPath" in f"{path} {value}" else []
     reasons += ["it would open a second tunnel"] if any(re.search("cloudflare/cloudflared|tailscale/tailscale", text) for text in texts) else []
-    return Override(decide(f"its value on Talos or null, because {reasons[0]}. To keep it, delete this line"), "") if reasons else None
+    return Setting(decide(f"its value on Talos or null, because {reasons[0]}. To keep it, delete this line"), "") if reasons else None
 
 
 def traces_of_k3s(value: Any, home: Home) -> set[str]:

@@ -2,11 +2,10 @@
 
 from collections import Counter
 from ipaddress import ip_address
-from typing import Any, NamedTuple
 
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.boards import BOARDS
-from portkey_migrate.core.yaml_writer import decide, one_of
+from portkey_migrate.core.yaml_writer import Setting, decide, one_of
 from portkey_migrate.inspection.network.route_addresses import outside_addresses
 from portkey_migrate.planning.home import Home
 from portkey_migrate.planning.k3s.machines import OF_VPNS, Machine
@@ -19,11 +18,6 @@ _QUESTIONS = {
     "nameserver": "the IP address of your DNS server",
     "storage": "the storage in Proxmox for the new disks, such as local-lvm",
 }
-
-
-class Setting(NamedTuple):
-    value: Any
-    comment: str = ""
 
 
 def common_settings(home: Home) -> dict[str, Setting]:

@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 lazy from dns import exception, message, rcode, rdatatype  # few commands need it
 
+from portkey_migrate.core.cluster.names import DNS_PORT
 from portkey_migrate.systems.k3s.k3s_service import Read
 
-_DNS_PORT = 53
 _NTP_PORT = 123
 #: Version 4, as a client. Some servers ignore a request without a time of sending, which is in its last eight bytes.
 _NTP_REQUEST = b"\x23" + bytes(39) + b"migrate!"
@@ -74,7 +74,7 @@ def is_neighbour(read: Read, address: str) -> bool:
 def ask_name_servers(read: Read, servers: Sequence[str], names: Sequence[str]) -> Mapping[Question, Answer]:
     """What each server answers for the IPv4 addresses of each name."""
     questions = [Question(server, name) for server, name in product(servers, dict.fromkeys(names))]
-    printed = _run(read, [_exchange(question.server, _DNS_PORT, _query(question.name)) for question in questions])
+    printed = _run(read, [_exchange(question.server, DNS_PORT, _query(question.name)) for question in questions])
     return {question: _answer(_reply(line)) for question, line in zip(questions, printed, strict=True)}
 
 

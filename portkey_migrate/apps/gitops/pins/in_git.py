@@ -31,7 +31,7 @@ def member_at(context: Context, workload: Ref) -> Member:
 
 def pins_of(member: Member, workload: Object) -> list[str]:
     """The images to which a move has added their digests."""
-    return sorted(image for image in images_of(pod_spec(member.kind, workload)) if digest(image) and tag_of(image) in member.tagged_images)
+    return sorted(image for image in set(images_of(pod_spec(member.kind, workload))) if digest(image) and tag_of(image) in member.tagged_images)
 
 
 def pins_to_remove(context: Context, member: Member) -> list[str]:
@@ -51,7 +51,7 @@ def pins_to_remove(context: Context, member: Member) -> list[str]:
     if release is None and deployer_of(original) is None:  # it was applied by hand, beside the objects of Flux
         return []
     # After a rollback, Flux on K3s has applied what Git says by now.
-    in_git = json.dumps([sorted(images_of(pod_spec(member.kind, original))), _spec_on_talos(context, release)])
+    in_git = json.dumps([images_of(pod_spec(member.kind, original)), _spec_on_talos(context, release)])
     return [pin for pin in pins if digest(pin) not in in_git]
 
 

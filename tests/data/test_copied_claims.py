@@ -78,6 +78,13 @@ def test_copy_is_protected_when_it_is_filled_and_again_before_flux_resumes(strat
     assert [kind for item in recipe["committed"] if (kind := item.name.partition(":")[0]) in order] == order
 
 
+def test_commit_without_a_question_looks_at_the_app_before_it_changes_a_volume():
+    inventory = replace(context_of([]).inventory, platforms={side: {"gitops": "flux"} for side in ("source", "target")})
+    inventory = replace(inventory, members=tuple(replace(member, tagged_images={}) for member in inventory.members))
+    commit = method_for("copy", "rolling").forward(APP, inventory)["committed"]
+    assert [item.name for item in commit[:2]] == ["app-works-before-the-commit", RETAIN.name]
+
+
 @pytest.mark.parametrize("step", [RETAIN, KEEP])
 def test_move_that_has_made_its_first_copy_needs_to_patch_it(step):
     context = context_of([claim_on_k3s(OF_FLUX, **STATED)], copy_on_talos())

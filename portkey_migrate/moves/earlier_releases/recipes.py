@@ -16,6 +16,7 @@ from portkey_migrate.data.recipe import protect_copies
 from portkey_migrate.machines.proxmox.usb import MapUsbDevice
 from portkey_migrate.moves.earlier_releases import without_relays
 from portkey_migrate.moves.recipes.stateless import STATELESS
+from portkey_migrate.traffic.answers.at_commit import app_works_before_the_commit
 from portkey_migrate.traffic.earlier_releases.inventory import InventoryWithCalls
 from portkey_migrate.traffic.earlier_releases.recipe import Rerouting
 
@@ -27,7 +28,7 @@ def for_every_release(method: Method) -> Method:
 
 
 def _forward(method: Method, app: App, inventory: AppInventory) -> Recipe:
-    """The first releases have not protected their copies, so a commit does that first, as soon as the operator has agreed."""
+    """The first releases have not protected their copies, so a commit does that first, after its look at the app and its question."""
     with_calls = InventoryWithCalls.of(inventory)
     if method.strategy == ALL_AT_ONCE:
         recipe = _with_fences_for_calls(method.forward(app, inventory), with_calls)
@@ -41,7 +42,8 @@ def _forward(method: Method, app: App, inventory: AppInventory) -> Recipe:
     if "committed" not in recipe:  # a method need not use each state
         return recipe
     commit = recipe["committed"]
-    first = next((n + 1 for n, item in enumerate(commit) if isinstance(item, Confirm)), 0)
+    refusals = (n + 1 for n, item in enumerate(commit) if isinstance(item, Confirm) or item.name == app_works_before_the_commit.id)
+    first = max(refusals, default=0)
     return {**recipe, "committed": [*commit[:first], *protect_copies(inventory), *commit[first:]]}
 
 

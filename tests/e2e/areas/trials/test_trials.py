@@ -71,6 +71,7 @@ def test_app_with_a_database_passes_on_its_data_and_the_move_has_nothing_of_the_
     outcome = case.json("try app wiki --keep -y")
 
     assert (outcome["exit"], outcome["trial"]["result"]) == (0, "passed")
+    assert (outcome["trial"]["namespace"], outcome["trial"]["kept"]) == ("pm-try-wiki", True)
     (command,) = outcome["trial"]["portForward"]
     with subprocess.Popen(shlex.split(command), env=case.environment, stdout=subprocess.PIPE) as forward:
         try:

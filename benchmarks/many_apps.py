@@ -40,7 +40,7 @@ _INSTALLER = "ghcr.io/siderolabs/installer:v1.12.3"
 
 class Run(NamedTuple):
     seconds: float
-    size_text: float
+    mebibytes: float
     repeated: list[str]  # the resources that were listed more often than their pages need
 
 
@@ -157,7 +157,7 @@ def main() -> int:
         ratio, times = many.seconds / few.seconds, f"{many.seconds:.1f} s / {few.seconds:.1f} s"
         rows += [
             (f"{command}: {MANY} apps, relative to {FEW}", f"{ratio:.1f}× ({times})", f"≤ {MAX_RATIO:g}×", ratio <= MAX_RATIO),
-            (f"{command}: memory with {MANY} apps", f"{many.size_text:.0f} MiB", f"≤ {MAX_MIB:g} MiB", many.size_text <= MAX_MIB),
+            (f"{command}: memory with {MANY} apps", f"{many.mebibytes:.0f} MiB", f"≤ {MAX_MIB:g} MiB", many.mebibytes <= MAX_MIB),
             (f"{command}: kinds that are listed again", ", ".join(many.repeated) or "none", "none", not many.repeated),
         ]
     return print_results(rows)

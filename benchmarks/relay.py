@@ -49,9 +49,9 @@ class App(socketserver.StreamRequestHandler):
     def handle(self) -> None:
         for line in self.rfile:
             if request := re.match(rb"GET /(\d+)", line):
-                size_text = int(request[1])
-                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % (size_text << 20))
-                for _ in range(size_text):
+                mebibytes = int(request[1])
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % (mebibytes << 20))
+                for _ in range(mebibytes):
                     self.wfile.write(self.content)
 
 

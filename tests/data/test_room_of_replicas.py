@@ -19,8 +19,8 @@ CLASSES = [
 SIZE_OF_DISK = 1000  # MiB
 
 
-def storage(size_text, storage_class="longhorn"):
-    return {"size": f"{size_text}Mi", "storageClass": storage_class}
+def storage(mebibytes, storage_class="longhorn"):
+    return {"size": f"{mebibytes}Mi", "storageClass": storage_class}
 
 
 def tried(**spec):

@@ -76,13 +76,13 @@ OBSTACLES = {
 }
 
 
-@pytest.mark.parametrize(("size_text", "refused", "size"), [(1, "none", "1Gi"), (900, "none", "2Gi"), (2900, "none", "3Gi"), (1, "1Gi", "3Gi")])
-def test_store_is_sized_by_the_bytes_of_the_move(home, size_text, refused, size):
+@pytest.mark.parametrize(("mebibytes", "refused", "size"), [(1, "none", "1Gi"), (900, "none", "2Gi"), (2900, "none", "3Gi"), (1, "1Gi", "3Gi")])
+def test_store_is_sized_by_the_bytes_of_the_move(home, mebibytes, refused, size):
     k3s = home.clusters["source"]
     too_small = SendRefused(403, "Forbidden", "minimum storage usage per PersistentVolumeClaim is 3Gi")
     k3s.refusal = lambda change: too_small if change.ref.kind == CLAIM and refused in str(change.after) else None
     change = home.start(FORWARD)
-    home.answer(**{**DONE, "bytes": size_text << 20})
+    home.answer(**{**DONE, "bytes": mebibytes << 20})
     home.results[FORWARD.name] = home.verify(FORWARD, change)
     home.start(EARLY)
     assert k3s.read(STORE).object["spec"]["resources"] == {"requests": {"storage": size}}

@@ -71,12 +71,12 @@ def change(path: Path, offset: int, data: bytes) -> None:
 
 
 @contextmanager
-def mounted(folder: Path, size_text: int, *make: str) -> Iterator[Path]:
+def mounted(folder: Path, mebibytes: int, *make: str) -> Iterator[Path]:
     """A volume with a file system of its own. `make`: the command that creates it."""
     image = folder.with_suffix(".image")
     folder.mkdir()
     with image.open("wb") as file:
-        file.truncate(size_text << 20)
+        file.truncate(mebibytes << 20)
     subprocess.run([*(make or ("mkfs.ext4", "-q", "-m0", "-b4096", "-I256", "-N1024", "-O", "^has_journal")), image], check=True, capture_output=True)
     if subprocess.run(["mount", "-o", "loop", image, folder], check=False, capture_output=True).returncode:
         pytest.skip("this machine cannot mount an image")

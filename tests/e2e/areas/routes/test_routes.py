@@ -173,14 +173,14 @@ def test_upload_of_one_gibibyte_arrives_equal_from_the_other_cluster(stage):
     """At these stages the name leads to the cluster on which the app does not run."""
     filling, checksum = random.Random(1).randbytes((1 << 20) - 4), 0  # noqa: S311 - the same content in each run
 
-    def size_text():
+    def mebibytes():
         nonlocal checksum
         for number in range(1024):
             chunk = number.to_bytes(4) + filling
             checksum = zlib.crc32(chunk, checksum)
             yield chunk
 
-    answer = ask("PUT", "http://portal.home.arpa/film", headers={"Content-Length": str(1 << 30)}, body=size_text())
+    answer = ask("PUT", "http://portal.home.arpa/film", headers={"Content-Length": str(1 << 30)}, body=mebibytes())
     assert (answer.status, answer.content) == (200, {"node": stage.nodes["portal"], "size": 1 << 30, "crc32": checksum})
 
 

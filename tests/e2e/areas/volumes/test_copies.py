@@ -117,26 +117,26 @@ def test_copy_pods_outlast_the_passes_and_a_killed_one_is_reported(case, request
 class SmallDisk:
     """A file system of a given size for the volumes of a cluster. Only its node sees it."""
 
-    def __init__(self, cluster, size_text):
+    def __init__(self, cluster, mebibytes):
         (self._kubelet,) = processes("kubelet", "--hostname-override", cluster.machine.name)
         self._folder = cluster.distribution.storage_folder
         self._on_node("mkdir", "-p", self._folder)
-        self._on_node("mount", "-t", "tmpfs", "-o", f"size={size_text}m", "tmpfs", self._folder)
+        self._on_node("mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "tmpfs", self._folder)
 
     def _on_node(self, *command):
         run("nsenter", f"--target={self._kubelet.name}", "--mount", "--pid", *command)
 
-    def resize(self, size_text):
-        self._on_node("mount", "-o", f"remount,size={size_text}m", self._folder)
+    def resize(self, mebibytes):
+        self._on_node("mount", "-o", f"remount,size={mebibytes}m", self._folder)
 
     @property
     def film(self):
         (volume,) = Path(f"{self._kubelet}/root{self._folder}").glob("*_notes_notes")
         return volume / "film"
 
-    def rewrite(self, size_text, seed):
+    def rewrite(self, mebibytes, seed):
         with self.film.open("r+b") as film:
-            film.write(random.Random(seed).randbytes(size_text * MIB))  # noqa: S311 - any content will do
+            film.write(random.Random(seed).randbytes(mebibytes * MIB))  # noqa: S311 - any content will do
 
     def checksum(self):
         return hashlib.sha256(self.film.read_bytes()).hexdigest()

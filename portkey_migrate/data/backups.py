@@ -324,7 +324,7 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
         if (of_talos := _names_of(context, "target", kinds[field])) is None:
             yield warn(f"{name} needs the {field} {mover[field]} on Talos, where `migrate` may not list {kinds[field]}", "check that Talos has it")
         elif mover[field] not in of_talos and not task_for_class(context, kinds[field], mover[field]):
-            yield block(f"{name} has the {field} {mover[field]}, which Talos lacks", "create it on Talos, or remove the field on K3s")
+            yield block(f"{name} has the {field} {mover[field]}, which Talos lacks", "create it on Talos, or remove the field on K3s").until("time")
     for volume in (
         volume for volume in inventory.copied if CLASS in kinds and (volume.namespace, volume.claim) == (ref.namespace, spec["sourcePVC"])
     ):
@@ -332,4 +332,5 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
         provisioner = value_at(classes.get(chosen) or next(filter(is_default_class, classes.values()), None), "provisioner") or ""
         if provisioner and not is_csi_driver(provisioner, "target", context.get):
             fix = "set `copyMethod: Direct` on K3s, or give the volume another `storage-class` in phases/apps.yaml"
-            yield block(f"{name} has the copyMethod {method}, which {provisioner} on Talos does not support", fix)
+            refusal = block(f"{name} has the copyMethod {method}, which {provisioner} on Talos does not support", fix)
+            yield refusal if chosen in classes else refusal.until("time")  # Talos can still get that class, or another default

@@ -39,6 +39,7 @@ def test_backup_is_refused_until_talos_has_its_storage(restic, words):
     on_k3s = [backup(restic=restic), SNAPSHOTS]
     result = result_of("backups-can-continue", context_of(on_k3s))
     assert (result.verdict, words in result.message) == ("block", True)
+    assert result.settled_by == "time"
     assert result_of("backups-can-continue", context_of(on_k3s, [LONGHORN, SNAPSHOTS])).verdict == "ok"
 
 

@@ -127,6 +127,9 @@ def counting_on_tasks(context: Context, methods: Sequence[str], result: CheckRes
 
 
 def result_of_refusal(context: Context, error: Blocked) -> CheckResult:
-    """The result of a check that has raised an error."""
-    task = task_for_kind(context.tasks_ahead, error.kind) if isinstance(error, NotServed) and error.side == "target" else ""
-    return pending(task, error.what) if task else block(error.what, error.advice)
+    """The result of a check that has raised an error. A kind that Talos lacks can also come from one of the owner's own tasks."""
+    refusal = block(error.what, error.advice)
+    if not isinstance(error, NotServed) or error.side != "target":
+        return refusal
+    task = task_for_kind(context.tasks_ahead, error.kind)
+    return pending(task, error.what) if task else refusal.until("time")

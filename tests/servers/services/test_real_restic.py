@@ -22,7 +22,7 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.data.exports.repository import PASSWORD, TRIAL, Exports, Job
-from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, ExportObjects, TryRestore
+from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, Export, ExportObjects, TryRestore
 from portkey_migrate.systems.local.real import RealRun
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 from tests.support.cluster_with_pods import Cluster
@@ -185,7 +185,8 @@ def test_empty_and_unchanged_volumes_are_exported(home):
     (home.files / "notes.db").write_bytes(b"x" * 33)
     home.export("first")
     result = home.export("last")
-    assert (result.message, result.values["bytes"]) == ("1 files and directories are equal", 33)
+    assert result.message == "1 files and directories are equal"
+    assert Export.required(home.results[BackUpVolume(APP, CLAIM, "last").name]).bytes == 33
 
 
 def test_owner_and_mode_of_the_volume_itself_are_restored(home):

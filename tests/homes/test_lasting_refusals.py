@@ -2,7 +2,9 @@
 
 import pytest
 
+from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 from tests.homes.remedies import blocks
+from tests.support import loaded_cluster
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import ingress, managed_by, manifest, service, workload
 
@@ -97,3 +99,23 @@ def test_preflight_shows_an_object_that_talos_has_with_other_values(planned, zon
     )
     assert blocks(home) == refused
     assert ("with other values than on K3s" in home.migrate("preflight").text) == bool(refused)
+
+
+def test_preflight_shows_a_lack_of_the_kernel_that_no_next_move_of_an_app_checks(planned, monkeypatch):
+    """So it is once all apps are prepared."""
+    container = {"name": "main", "image": "registry.example/notes:1", "securityContext": {"capabilities": {"add": ["SYS_BOOT"]}}}
+    home = planned(all_at_once=True)
+    home.k3s.put(workload("Deployment/notes/notes", pods={"containers": [container]}))
+    assert home.findings() == {("app/notes", "talos-kernel-suffices"): "block"}
+    on_arrow = Lifecycle.checks_before
+    monkeypatch.setattr(Lifecycle, "checks_before", lambda *asked: tuple(id_ for id_ in on_arrow(*asked) if id_ != "talos-kernel-suffices"))
+    assert home.findings() == {("K3s", "talos-kernel-suffices"): "block"}
+
+
+def test_preflight_only_warns_that_the_copy_of_the_platform_needs_an_administrator(planned, monkeypatch):
+    home = planned(workload("Deployment/kube-system/reloader", image="ghcr.io/stakater/reloader:v1.2.0"), talos=fresh_talos())
+    reading = {"resourceRules": [{"verbs": ["get", "list"], "apiGroups": ["*"], "resources": ["*"]}]}
+    monkeypatch.setitem(loaded_cluster._REVIEWS, "SelfSubjectRulesReview", reading)
+    monkeypatch.setitem(loaded_cluster._REVIEWS, "SelfSubjectAccessReview", {"allowed": False})
+    assert home.findings()["K3s", "platform-can-be-copied"] == "warn"
+    assert home.findings("task", "copy-platform")["task/copy-platform", "platform-can-be-copied"] == "block"

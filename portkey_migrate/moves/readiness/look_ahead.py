@@ -50,10 +50,10 @@ class LookAhead:
     # ---- tasks ----
 
     def obstacles_of_tasks(self, but: str) -> Iterator[CheckResult]:
-        """The refusals of the checks that the other tasks run ahead. Finished tasks count too, because a copy is repeated when K3s changes."""
+        """The lasting refusals of the checks that other tasks run ahead. Finished tasks count too, because a copy is repeated when K3s changes."""
         checks = [*checks_ahead(task) for name, task in self.subjects.plan.tasks.items() if f"task/{name}" != but]
         records = run_checks(self.subjects.sharing_reads().phase_context("K3s"), "K3s", checks, lambda _: None)
-        return (_with_causes(record) for record in records if not record.result.passes)
+        return (_with_causes(record) for record in records if _lasts(record))
 
     # ---- nodes ----
 

@@ -117,8 +117,10 @@ class _Preflight:
         task = self.context.plan.tasks[turn.subject.name]
         if "source" not in self.context.sides:
             return
-        checks = [check for check in checks_ahead(task) if self.reaches_nodes or "hosts" not in check.reads]
-        yield from run_checks(self.context, _K3S, checks, lambda _: None)
+        shown = {record.check for record in self.records if not record.subject.startswith("task/")}
+        checks = [check for check in checks_ahead(task) if check.id not in shown and (self.reaches_nodes or "hosts" not in check.reads)]
+        for record in run_checks(self.context, _K3S, checks, lambda _: None):
+            yield _as_warning(record) if record.result.settled_by == "time" else record
         if task.method == "check" or (task.destination is not None and task.destination.side == "source"):
             records = walk(turn, lambda check: "commit" in check.settled_by)
             yield from (_as_warning(record) for record in records if not record.result.passes)

@@ -56,11 +56,13 @@ def _begin(task: Task, inventory: None) -> Recipe:
     )
     return {
         "done": [
-            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod")),
+            Check("data-on-machines-is-in-the-plan", runs_ahead=True),
+            *map(Check, ("plan-can-finish", "no-data-ends-with-a-pod")),
             Check("exports-are-elsewhere", runs_ahead=True),
             *(Check(id_, for_each_node=True) for id_ in STOPPED.checks_before("detached")),  # while all apps still run
             *(Check(id_, runs_ahead=True) for id_ in ("talos-gets-the-options", "talos-gets-the-registries", "talos-disks-have-room")),
-            *map(Check, ("talos-kernel-suffices", "copies-are-valid", "pods-pass-pod-security", "images-outlive-k3s")),
+            Check("talos-kernel-suffices", runs_ahead=True),
+            *map(Check, ("copies-are-valid", "pods-pass-pod-security", "images-outlive-k3s")),
             *downloads(task),
             Check("addresses-are-kept", runs_ahead=True),
             Check("names-outlast-k3s", runs_ahead=True),

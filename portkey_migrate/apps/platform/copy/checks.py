@@ -129,7 +129,8 @@ def _permissions(fates: Fates, context: Context) -> Iterator[CheckResult]:
         rules = talos.rules()
         kinds = {key.kind for key in fates.to_copy if is_kubernetes_group(group_and_kind(key.kind)[0])}
         if denied := sorted(kind for kind in kinds if not talos.can_i(verb="create", kind=kind, rules=rules)["allowed"]):
-            yield block(f"`migrate` may not create {listed(denied)} on Talos", "run this task with an administrator's kubeconfig for both clusters")
+            fix = "run this task with an administrator's kubeconfig for both clusters"
+            yield block(f"`migrate` may not create {listed(denied)} on Talos", fix).until("time")
 
 
 def conflicts(fates: Fates, on_talos: ClusterObjects, context: Context) -> Iterator[CheckResult]:

@@ -169,3 +169,13 @@ def test_talos_that_enforces_no_policy_is_a_loss_for_the_platform(load):
     home.init()
     assert accept(home, refusal(home, POLICIES, "task", "copy-platform")) == ["task/copy-platform:policies:cert-manager/deny-all"]
     assert refusal(home, POLICIES, "task", "copy-platform") is None
+
+
+def test_policies_of_the_platform_count_on_a_task_that_installs_cilium_before_their_copy(load):
+    home = load("one-machine", "pantry", *cert_manager(), talos=fresh_talos())
+    home.init()
+    assert home.findings()["K3s", POLICIES] == "block"
+    (phase,) = (file for file in (home.folder / "phases").iterdir() if "task: copy-platform" in file.read_text())
+    install = "- { task: install-cilium, run: [cilium, install], done: [cilium, status] }"
+    phase.write_text(re.sub(r"(?m)^( *)(?=- .*task: copy-platform)", rf"\1{install}\n\1", phase.read_text()))
+    assert ("K3s", POLICIES) not in home.findings()

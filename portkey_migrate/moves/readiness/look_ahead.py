@@ -17,7 +17,7 @@ from portkey_migrate.inspection.platform.provided import task_for_method
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.readiness.turns import Turn, turns_of_apps, turns_of_nodes
-from portkey_migrate.moves.readiness.walk import causes_of, checks_ahead, refusal, walk
+from portkey_migrate.moves.readiness.walk import causes_of, refusal, run_ahead, walk
 from portkey_migrate.moves.recipes.all_at_once import while_all_run
 from portkey_migrate.moves.subjects.entry_checks import run_checks
 from portkey_migrate.moves.subjects.subjects import Subjects
@@ -51,8 +51,8 @@ class LookAhead:
 
     def obstacles_of_tasks(self, but: str) -> Iterator[CheckResult]:
         """The lasting refusals of the checks that other tasks run ahead. Finished tasks count too, because a copy is repeated when K3s changes."""
-        checks = [*checks_ahead(task) for name, task in self.subjects.plan.tasks.items() if f"task/{name}" != but]
-        records = run_checks(self.subjects.sharing_reads().phase_context("K3s"), "K3s", checks, lambda _: None)
+        context = self.subjects.sharing_reads().phase_context("K3s")
+        records = (*run_ahead(task, context) for name, task in self.subjects.plan.tasks.items() if f"task/{name}" != but)
         return (_with_causes(record) for record in records if _lasts(record))
 
     # ---- nodes ----

@@ -14,7 +14,7 @@ from portkey_migrate.moves.checks.whole_plan import checks_of_k3s, has_all_nodes
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.readiness.look_ahead import LookAhead, not_checked, require_access
 from portkey_migrate.moves.readiness.turns import Turn, turns_of_apps, turns_of_tasks
-from portkey_migrate.moves.readiness.walk import causes_of, checks_ahead, walk
+from portkey_migrate.moves.readiness.walk import causes_of, run_ahead, walk
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.subjects.entry_checks import run_checks
 from portkey_migrate.moves.subjects.subjects import Subjects
@@ -118,8 +118,8 @@ class _Preflight:
         if "source" not in self.context.sides:
             return
         shown = {record.check for record in self.records if not record.subject.startswith("task/")}
-        checks = [check for check in checks_ahead(task) if check.id not in shown and (self.reaches_nodes or "hosts" not in check.reads)]
-        for record in run_checks(self.context, _K3S, checks, lambda _: None):
+        records = run_ahead(task, self.context, lambda check: check.id not in shown and (self.reaches_nodes or "hosts" not in check.reads))
+        for record in records:
             yield _as_warning(record) if record.result.settled_by == "time" else record
         if task.method == "check" or (task.destination is not None and task.destination.side == "source"):
             records = walk(turn, lambda check: "commit" in check.settled_by)
@@ -135,8 +135,8 @@ class _Preflight:
         if record.result.passes:
             accepted = {*other.result.accepted for other in self.records}
             return not accepted.issuperset(record.result.accepted)
-        alike = (other for other in self.records if other.check == record.check and other.result.verdict not in ("ok", "skip"))
-        return not self._has_cause(record) and all(other.result.fixes != record.result.fixes for other in alike)
+        refusals = (other for other in self.records if other.check == record.check and (not other.result.passes or "blocks_later" in other.data))
+        return not self._has_cause(record) and all(other.result.fixes != record.result.fixes for other in refusals)
 
 
 def _as_warning(record: CheckRecord) -> CheckRecord:

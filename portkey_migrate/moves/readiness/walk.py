@@ -1,6 +1,7 @@
 """The one walk over the arrows: it runs the checks of a subject's next move, without making that move."""
 
 from collections.abc import Callable, Iterator
+from copy import copy
 from itertools import takewhile
 
 from portkey_migrate.core.checks import CheckDefinition
@@ -11,11 +12,12 @@ from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.steps import Step
+from portkey_migrate.inspection.platform.provided import look_ahead
 from portkey_migrate.journal.rows import CheckRecord
 from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.readiness.turns import Turn
-from portkey_migrate.moves.subjects.entry_checks import run_check
+from portkey_migrate.moves.subjects.entry_checks import run_check, run_checks
 
 _AS_PLANNED = "app-is-as-planned"
 
@@ -39,10 +41,15 @@ def walk(turn: Turn, is_wanted: Callable[[CheckDefinition], bool] = lambda _: Tr
                 yield record
 
 
-def checks_ahead(task: Task) -> list[CheckDefinition]:
-    """The checks inside the recipe of a task that also run before its turn."""
+def run_ahead(task: Task, of_plan: Context, is_wanted: Callable[[CheckDefinition], bool] = lambda _: True) -> list[CheckRecord]:
+    """The results of the checks inside the recipe of a task that also run before its turn. They count on the tasks before it."""
     items = METHODS[task.method].forward(task, None)["done"] if task.method in METHODS else ()
-    return [registry.check_of(item) for item in items if isinstance(item, Check) and item.runs_ahead]
+    checks = [registry.check_of(item) for item in items if isinstance(item, Check) and item.runs_ahead]
+    if not checks:
+        return []
+    context = copy(of_plan)
+    look_ahead(context, f"task/{task.name}")
+    return run_checks(context, of_plan.subject, [*filter(is_wanted, checks)], lambda _: None)
 
 
 def refusal(turn: Turn, error: Blocked) -> CheckRecord:

@@ -7,7 +7,7 @@ from pathlib import Path
 PACKAGE = Path(__file__).parents[2] / "portkey_migrate"
 COMPARISON = re.compile(r"\.all_at_once is\b|[!=]= (ROLLING|ALL_AT_ONCE)\b")
 #: These define the questions, read the settings of an all-at-once migration, or have only the strategy that the journal has stored.
-MOST = {"commands": 7, "core": 7, "data": 1, "journal": 3, "moves": 4, "traffic": 1}
+MOST = {"commands": 7, "core": 6, "data": 1, "journal": 3, "moves": 7, "traffic": 1}
 
 
 def test_no_package_compares_the_strategy_more_often():

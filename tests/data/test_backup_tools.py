@@ -142,7 +142,7 @@ def test_init_names_the_job_that_fails():
 def test_init_does_not_count_a_share_beside_a_saved_volume():
     share = claim("notes", "films", nfs={"server": "nas", "path": "/films"})
     home = home_with_objects([*with_longhorn(TODAY), *share, workload("Deployment/notes/notes", claims=["data", "films"])])
-    assert [claim.way for claim in home.apps[0].claims if not claim.backed_up] == ["remount"]
+    assert [claim.mount.way for claim in home.apps[0].claims if not claim.backed_up] == ["remount"]
     assert not any("No backup was found" in sentence for sentence in warnings(home))
 
 

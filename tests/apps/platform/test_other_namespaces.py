@@ -111,7 +111,7 @@ def test_seeds_find_their_objects(context, task, objects):
 
 
 def test_namespace_of_rook_is_that_of_the_secrets_of_the_volume(context):
-    context.inventory = SimpleNamespace(volumes=[SimpleNamespace(csi_secrets=["disks/rook-csi-rbd-node"])], way_of=lambda _: REBIND)
+    context.inventory = SimpleNamespace(volumes=[SimpleNamespace(csi_secrets=["disks/rook-csi-rbd-node"], way=REBIND)])
     assert rook_namespace(context) == "disks"
 
 

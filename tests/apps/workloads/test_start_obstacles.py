@@ -12,7 +12,7 @@ from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_its_hosts, awaited_jobs_are_on_target, scalers_are_paused
 from portkey_migrate.core.cluster.names import fence_label, fence_policy_name
 from portkey_migrate.core.model import Change, Member, Observation, unflatten
-from portkey_migrate.core.model.inventory import BY_POLICY
+from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA
 from portkey_migrate.data.downtime import MeasuredStart, downtime_fits_the_limit, start_fits_the_limit
 from portkey_migrate.data.writers import source_is_quiet, target_is_quiet
 from portkey_migrate.inspection.objects.metadata import carried_metadata
@@ -72,7 +72,7 @@ def test_prepared_workload_has_to_be_stopped(clusters, replicas, verdict):
 )
 def test_replicas_are_harmless_only_behind_a_closed_fence_and_without_a_pod(clusters, quota, pods, verdict):
     clusters.stop_source()
-    clusters.inventory = replace(INVENTORY, fences={})
+    clusters.inventory = replace(INVENTORY, fences={"source": BY_QUOTA})
     fence = close_fence("source", clusters.inventory)[0].ref(clusters.context())
     clusters.source.put(make_object("ResourceQuota", fence.name, spec={"hard": {"pods": quota}}), *pods)
     clusters.source.get("Deployment")["spec"]["replicas"] = 1

@@ -7,6 +7,7 @@ import pytest
 
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.model.trials import TrialResult
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job
 from portkey_migrate.data.exports.steps import BackUpVolume
@@ -86,7 +87,7 @@ def test_pod_that_never_ends_gets_the_command_that_removes_it():
 
 @pytest.mark.parametrize(("outcome", "is_left"), [("passed", False), ("failed", True), ("inconclusive", True)])
 def test_pod_is_stopped_only_if_its_log_is_not_needed(outcome, is_left):
-    context = replace(TwoClusters([], []).context(), results={JUDGE.name: ok(outcome=outcome)})
+    context = replace(TwoClusters([], []).context(), results={JUDGE.name: ok(details=TrialResult(outcome, None, ()))})
     assert bool(StopTrialPod(TRIAL, "Pod", "wiki").reason_to_leave(context)) == is_left
 
 

@@ -23,7 +23,7 @@ from portkey_migrate.systems.settings import Settings
 MACHINE, KEY = "metal2@192.168.0.13", "pm-1a2b-7"
 UNIT, DATABASE = Ref("hosts", "Unit", MACHINE, "k3s.service"), Ref("hosts", "Database", MACHINE, KEY)
 SNAPSHOT, COPY = Ref("hosts", "EtcdSnapshot", MACHINE, KEY), Ref("hosts", "SnapshotCopy", MACHINE, KEY)
-JOIN = Change(DATABASE, None, {"aside": True}, {"server": "192.168.0.12"})
+JOIN = Change(DATABASE, None, {"aside": True}, {"server": "192.168.0.12", "service": {}})
 SSH = ("ssh", "root@{address}")
 
 #: Imitates `systemctl` with one file for each property, and `k3s etcd-snapshot`.

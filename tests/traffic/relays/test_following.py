@@ -12,6 +12,7 @@ from portkey_migrate.core.cluster.names import ENTRANCE_LABEL
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change
 from portkey_migrate.core.model.results import not_yet, ok
+from portkey_migrate.core.model.shown_details import ConnectionCount
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.journal import waits
 from portkey_migrate.moves.subjects.waiting import repeat_until_final
@@ -123,7 +124,7 @@ def test_a_rollback_by_hand_does_not_get_the_count_of_the_move(context, directio
 
 def test_a_downtime_does_not_get_the_count_of_the_next_one():
     moves = [SimpleNamespace(id=n, down_from=since) for n, since in enumerate(("noon", None, "evening", None))]
-    rows = [SimpleNamespace(transition=3, name=f"{waits.COUNT}target/wiki/wiki", result=ok("2 given up", given_up=2))]
+    rows = [SimpleNamespace(transition=3, name=f"{waits.COUNT}target/wiki/wiki", result=ok("2 given up", details=ConnectionCount(0, 0.0, 2, 0)))]
     counts = [waits.counted(move, moves, rows) for move in moves[1:3]]
     assert [(one.message, one.values["given_up"]) for one in counts] == [("connections not counted", None), ("2 given up", 2)]
 

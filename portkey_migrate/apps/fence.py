@@ -38,7 +38,7 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, O
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 from portkey_migrate.core.model.results import CheckResult, Marks, block, not_yet, ok, warn
-from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.inspection.assignment.objects import has_prefix
 from portkey_migrate.systems.kube import kube_of
@@ -59,6 +59,7 @@ class Fence(Step):
 
     kind = "fence"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
+    sharing = Sharing.IN_TURNS  # without `own_name`, all apps that use the namespace switch the same quota
     side: Side
     namespace: str
     on: bool
@@ -136,6 +137,7 @@ class LabelFence(Fence):
 
     kind = "label-fence"
     verbs = ("get", "patch")
+    sharing = Sharing.NONE  # each app has a label of its own
     on_rollback = OnRollback.UNDO_ANY_VALUE  # somebody may have removed the label, which closes the fence
 
     @property

@@ -33,7 +33,7 @@ def _forward(method: Method, app: App, inventory: AppInventory) -> Recipe:
     if method.strategy == ALL_AT_ONCE:
         recipe = _with_fences_for_calls(method.forward(app, inventory), with_calls)
     elif inventory.traffic == BY_ROUTES:
-        forward = without_relays.stateless_forward if method is STATELESS else without_relays.forward
+        forward = without_relays.stateless_forward if method.name == STATELESS.name else without_relays.forward
         recipe = forward(app, with_calls)
     else:
         recipe = method.forward(app, inventory)
@@ -52,7 +52,7 @@ def _back(method: Method, app: App, inventory: AppInventory) -> Recipe:
     with_calls = InventoryWithCalls.of(inventory)
     steps = [MapUsbDevice(*app.usb)] if app.usb else []
     if inventory.traffic == BY_ROUTES:
-        back = without_relays.stateless_back if method is STATELESS else without_relays.back
+        back = without_relays.stateless_back if method.name == STATELESS.name else without_relays.back
         recipe = back(app, with_calls)
         return {**recipe, "planned": [*undo(steps), *recipe["planned"]]}
     recipe = method.back(app, inventory)

@@ -14,6 +14,7 @@ from portkey_migrate.journal import trust
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.machines.proxmox.snapshots import VmSnapshot
 from portkey_migrate.moves import methods
+from portkey_migrate.moves.earlier_releases import without_relays
 from tests.releases import outcomes, replay
 from tests.releases.outcomes import run
 from tests.releases.replay import Point
@@ -123,9 +124,8 @@ def test_move_keeps_the_rollback_of_the_version_that_made_its_steps(tmp_path, mo
     """The later version no longer has one of the steps. It continues the move, and its own recipe would leave that object behind."""
     with replay.operator_at(NO_DATA, tmp_path, monkeypatch) as operator:
         run(operator, "advance", "app", "speedtest")
-        method = methods.METHODS["stateless"]
-        later = replace(method, forward=_without_namespace(method.forward), back=_without_namespace(method.back))
-        monkeypatch.setitem(methods.METHODS, "stateless", later)
+        for name in ("stateless_forward", "stateless_back"):
+            monkeypatch.setattr(without_relays, name, _without_namespace(getattr(without_relays, name)))
         operator.wait(outcomes.SOAK)
         run(operator, "advance", "app", "speedtest")
         assert operator.states()["app/speedtest"] == "committed"

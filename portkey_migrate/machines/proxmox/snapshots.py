@@ -146,7 +146,8 @@ def vm_snapshot_exists(context: Context) -> CheckResult:
     oldest = min((made for made in newest.values() if made is not None), default=None)
     values["details"] = OldestSnapshot(oldest.isoformat() if oldest else None)
     if possible := [name for name in missing if proxmox_of(context).can_snapshot(context.plan.vms[name])]:
-        return block(f"no snapshot by `migrate` of {', '.join(_named(context, name) for name in possible)}", _AGAIN, **values)
+        refusal = block(f"no snapshot by `migrate` of {', '.join(_named(context, name) for name in possible)}", _AGAIN, **values)
+        return refusal if context.app is None else refusal.until("time")  # `migrate advance` takes new ones before the turn of an app
     if missing:
         why = f"the storage of {', '.join(_named(context, name) for name in missing)} cannot take snapshots; make a backup instead"
         return warn(why, Fix(to_copy=shell_line(["vzdump", *(context.plan.vms[name] for name in missing)])), **values)

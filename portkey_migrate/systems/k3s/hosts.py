@@ -45,6 +45,8 @@ BLOCK = 8 * 1024 * 1024  # bytes that are read at once; the guest agent returns 
 _NO_CONNECTION = 255  # the exit status of ssh itself
 #: No connection, our own timeout, or killed: the command may have run.
 _NO_REPLY = frozenset({_NO_CONNECTION, 124, -9})
+#: How ssh says that it had a connection, and has lost it. Another attempt costs no timeout.
+_CUT_OFF = re.compile("Broken pipe|reset by peer|closed by remote host")
 #: Options for each `ssh`. The first value of an option counts, so neither the settings nor ~/.ssh/config can turn off the check of the host key.
 SSH_OPTIONS = ("-o", "StrictHostKeyChecking=yes", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10")
 
@@ -208,7 +210,9 @@ class Hosts:
     def _run_read(self, machine: Machine, line: str, timeout: float) -> CommandResult:
         """For Proxmox, each command of the guest agent is a change, which it refuses while the VM boots. A read can simply be repeated."""
         try:
-            return self._run(machine, line, f"read-{next(self._reads)}", timeout)
+            ran = self._run(machine, line, f"read-{next(self._reads)}", timeout)
+            is_cut_off = ran.code == _NO_CONNECTION and _CUT_OFF.search(ran.stderr)
+            return self._run(machine, line, f"read-{next(self._reads)}", timeout) if is_cut_off else ran
         except (SendRefused, NoReply, Conflict) as error:
             return CommandResult(_NO_CONNECTION, "", str(error))
 

@@ -234,6 +234,13 @@ def test_host_key_is_always_verified(machine: Machine) -> None:
     assert command[-2] == "metal2"
 
 
+@pytest.mark.parametrize(("words", "is_repeated"), [("client_loop: send disconnect: Broken pipe", True), ("Connection timed out", False)])
+def test_read_is_repeated_only_if_its_connection_was_cut_off(words, is_repeated):
+    replies = iter((CommandResult(255, "", words), CommandResult(0, "0\n", "")))
+    hosts = Hosts(lambda *_: next(replies), lambda _: None, SnapshotCopies(None), SSH)
+    assert hosts.lets_root_in("metal2@192.168.0.13") == is_repeated
+
+
 @pytest.mark.parametrize("code", [255, 124, -9])
 def test_outcome_is_unknown_without_a_connection(machine: Machine, code: int) -> None:
     machine.code = code

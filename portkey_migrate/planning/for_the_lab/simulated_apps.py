@@ -281,8 +281,10 @@ class SimulatedUse:
                 yield f"{name} is simulated with its own {key.kind}. It shares the real one, {key.name}."
 
     def _keys(self, app: AssignedApp) -> list[ObjectKey]:
-        """The lab writes the Secrets of a Helm release itself."""
-        keys = (*app.owned, *app.shared, *(key for key in app.created if key.kind in _NEEDED))
+        """The lab writes the Secrets of a Helm release itself. A simulated route has no Middleware of another namespace."""
+        with_routes = {route.namespace for route in app.routes}
+        taken = (key for key in (*app.owned, *app.shared) if key.kind != "Middleware" or key.namespace in with_routes)
+        keys = (*taken, *(key for key in app.created if key.kind in _NEEDED))
         return [key for key in keys if key.kind not in _NOT_TAKEN and ObjectMeta(self._assignment.objects[key]).labels.get("owner") != "helm"]
 
     def _manifests(self, keys: Sequence[ObjectKey], app: AssignedApp) -> list[Manifest]:

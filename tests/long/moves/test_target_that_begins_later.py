@@ -1,6 +1,7 @@
 """The settings name only K3s. `migrate` creates the new cluster with `talosctl`, and moves an app to it."""
 
 from collections.abc import Sequence
+from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,9 @@ import pytest
 import yaml
 
 from portkey_migrate.commands.rehearsal import processes
+from portkey_migrate.core.model import NEW_NODE
+from portkey_migrate.core.model.inventory import NodeInventory
+from portkey_migrate.journal.rows import Statement
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.lab.connection.kubeconfig import kubeconfig
 from portkey_migrate.lab.world import Simulation
@@ -69,7 +73,8 @@ def prepare(operator: LabOperator) -> None:
 
 def install_new0(operator: LabOperator) -> None:
     with Journal.open(operator.state, world="lab:1", clock=RealClock(), ids=RealIds()) as journal:
-        journal.set_state("node/new0", "installed")
+        found = NodeInventory("new0", "10.0.0.13", host="gondor")
+        journal.record_statement("node/new0", "installed", Statement(NEW_NODE, asdict(found)))
 
 
 def test_new_cluster_is_created_and_used(tmp_path: Path) -> None:

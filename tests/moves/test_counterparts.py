@@ -231,6 +231,12 @@ def test_object_that_talos_had_already_is_compared_whoever_has_made_it():
     assert "with other values than on K3s" in refusal.message
 
 
+@pytest.mark.parametrize(("entry", "is_refused"), [("server.secretkey", False), ("oidc.clientSecret", True)])
+def test_only_what_a_product_generates_for_itself_may_differ(entry, is_refused):
+    on_k3s, on_talos = (managed_by("portainer", manifest("Secret/argocd/argocd-secret", data={entry: value})) for value in ("b2xk", "bmV3"))
+    assert bool(refusals({"secret": on_k3s}, [on_talos])) == is_refused
+
+
 def test_older_definitions_of_a_product_that_talos_has_need_no_counterpart():
     door = workload("Deployment/edge/door", image="traefik:3")
     assert refusals({"door": door, "older": manifest("CustomResourceDefinition//middlewares.traefik.containo.us")}, [door]) == []

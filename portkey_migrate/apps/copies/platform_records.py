@@ -11,7 +11,9 @@ from portkey_migrate.apps.earlier_releases import copy_records
 from portkey_migrate.core.cluster.conditions import healthy_conditions
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import escape_key
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.known_products import ROWS
 from portkey_migrate.core.model.results import CheckResult, Details
 from portkey_migrate.inspection.assignment.objects import CLAIM, Object, ObjectMeta
 from portkey_migrate.inspection.network.route_addresses import object_if_served
@@ -112,14 +114,15 @@ def is_fixed(key: ObjectKey, copy: Object) -> bool:
 def lacking_fields(key: ObjectKey, context: Context) -> list[str]:
     """For an object that somebody has created on Talos: the settings of K3s that it lacks, or has with other values.
 
-    What only Talos has does not count, because a newer version adds defaults.
+    What only Talos has does not count, because a newer version adds defaults. Nor does what a known product generates for itself.
     """
     original = _original(key, context)
     own = object_if_served(context, key.ref("target"))
     if original is None or own is None or _follows_a_controller(key, original):
         return []
     on_talos = declared(key, own)
-    ignored = ("metadata.", *(["rules"] if "aggregationRule" in original else []))
+    generated = (*product.generates.get(key.name, "").split() for product in ROWS if key.kind == "Secret")
+    ignored = ("metadata.", *(["rules"] if "aggregationRule" in original else []), *(f"data.{escape_key(entry)}" for entry in generated))
     return sorted(path for path, value in declared(key, original).items() if not (path.startswith(ignored) or _has(on_talos.get(path), value)))
 
 

@@ -30,6 +30,7 @@ class Product(NamedTuple):
     state_label: str = ""  # LABEL=VALUE of the objects of Kubernetes' kinds that it makes for one cluster
     state_manager: str = ""  # or their only field manager
     identity: str = ""  # the Secret beside it with which it is one device at its provider
+    generates: Mapping[str, str] = {}  # a Secret of its manifests → the keys that each installation fills with values of its own
     stays_on_k3s: bool = False  # Talos has its own, or needs none
     chart: str = ""  # "": as `name`
     also_named: str = ""  # a further word by which the name of a task or a chart tells that it installs this product
@@ -172,7 +173,8 @@ ROWS = (
     Product("ingress-nginx", "ingress-nginx/* ingress-nginx/controller nginx-ingress-controller", versioned_image="controller",
             serves_routes=True),
     Product("argocd", "argoproj/argocd argocd", versions=Versions(has_run="9.5.21"), title="Argo CD", chart="argo-cd",
-            groups="Application.argoproj.io ApplicationSet.argoproj.io AppProject.argoproj.io", resources_act_outside=True, passive="AppProject"),
+            groups="Application.argoproj.io ApplicationSet.argoproj.io AppProject.argoproj.io", resources_act_outside=True, passive="AppProject",
+            generates={"argocd-secret": "server.secretkey admin.password admin.passwordMtime tls.crt tls.key"}),
     Product("flux-system", "fluxcd/* source-controller kustomize-controller fluxcd/helm-controller fluxcd/notification-controller",
             groups="fluxcd.io", title="Flux", resources_act_outside=True, chart="flux2", also_named="flux", versioned_image="controller",
             state="HelmChart"),

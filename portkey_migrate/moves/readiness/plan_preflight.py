@@ -117,10 +117,10 @@ class _Preflight:
         task = self.context.plan.tasks[turn.subject.name]
         if "source" not in self.context.sides:
             return
-        shown = {record.check for record in self.records if not record.subject.startswith("task/")}
-        records = run_ahead(task, self.context, lambda check: check.id not in shown and (self.reaches_nodes or "hosts" not in check.reads))
-        for record in records:
-            yield _as_warning(record) if record.result.settled_by == "time" else record
+        shown = {record.check for record in self.records if record.subject == _K3S}
+        for record in run_ahead(task, self.context, lambda check: check.id not in shown and (self.reaches_nodes or "hosts" not in check.reads)):
+            if record.result.passes or self._has_new_remedy(record):  # the same check of an app can have shown it
+                yield _as_warning(record) if record.result.settled_by == "time" else record
         if task.method == "check" or (task.destination is not None and task.destination.side == "source"):
             records = walk(turn, lambda check: "commit" in check.settled_by)
             yield from (_as_warning(record) for record in records if not record.result.passes)
@@ -135,8 +135,13 @@ class _Preflight:
         if record.result.passes:
             accepted = {*other.result.accepted for other in self.records}
             return not accepted.issuperset(record.result.accepted)
-        refusals = (other for other in self.records if other.check == record.check and (not other.result.passes or "blocks_later" in other.data))
-        return not self._has_cause(record) and all(other.result.fixes != record.result.fixes for other in refusals)
+        return not self._has_cause(record) and self._has_new_remedy(record)
+
+    def _has_new_remedy(self, record: CheckRecord) -> bool:
+        """Whether no earlier refusal of the same check has the remedy of this one. That of a task is only a warning."""
+        alike = (other for other in self.records if other.check == record.check and not other.subject.startswith("task/"))
+        refusals = (other for other in alike if not other.result.passes or "blocks_later" in other.data)
+        return all(other.result.fixes != record.result.fixes for other in refusals)
 
 
 def _as_warning(record: CheckRecord) -> CheckRecord:

@@ -172,7 +172,7 @@ def reboots_not_paused(world: Simulation, _app: str) -> None:
 
     Kured may reboot a K3s node at any time, because nobody holds its lock.
     """
-    containers = [{"name": "kured", "image": next(iter(world.environment.images))}]
+    containers = [{"name": "kured", "image": "kubereboot/kured:1"}]
     spec = workload_spec({"app.kubernetes.io/name": "kured"}, {"containers": containers})
     metadata = {"name": "kured-unlocked", "namespace": "kube-system"}
     world.store.create("source", "DaemonSet", {"kind": "DaemonSet", "metadata": metadata, "spec": spec}, INITIAL_WRITER)

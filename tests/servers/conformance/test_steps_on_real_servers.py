@@ -15,10 +15,11 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.apps.fence_policy import with_fences
 from portkey_migrate.apps.gitops import platforms
 from portkey_migrate.apps.objects.namespace import CloseNamespace
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY, MARK
+from portkey_migrate.core.cluster.names import MADE_BY, MARK, fence_stamp
 from portkey_migrate.core.errors import Interrupted
 from portkey_migrate.core.items import Item, Recipe, Undo
 from portkey_migrate.core.migration import NothingBegun
@@ -121,7 +122,7 @@ class EngineRun:
             context = KubeContext(str(cluster.kubeconfig), cluster.name)
             self.kubes[name] = Kube(name, context, RealTransport(), self.clock, hmac_key=self.journal.secret_key(), peers=self.kubes)
         self.clients = {name: AdminClient(cluster) for name, cluster in sides.items()}
-        self.inventory = read_inventory(APP, self.context(), METHOD.guarantee.data)
+        self.inventory = with_fences(APP.name, read_inventory(APP, self.context(), METHOD.guarantee.data), self.context())
 
     def close(self) -> None:
         for kube, client in zip(self.kubes.values(), self.clients.values(), strict=True):
@@ -191,6 +192,8 @@ class EngineRun:
         assert status == 200, body
         if ref.kind == "Relay":
             body["spec"]["template"]["metadata"]["annotations"].pop(MARK, None)  # each switch writes it
+        if (ref.system, ref.kind) == ("target", "Namespace"):  # the stamp stays as long as the label, and says that the app has run there
+            body["metadata"].get("annotations", {}).pop(fence_stamp("target", self.inventory.own_name), None)
         meta = {key: value for key, value in body["metadata"].items() if key not in ("resourceVersion", "generation", "managedFields")}
         return {**{key: value for key, value in body.items() if key not in ("metadata", "status")}, "metadata": meta}
 
@@ -255,7 +258,7 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
         step = from_data(row.item)
         assert isinstance(step, Step)
         if step.kind == "scale" and step.name.startswith("scale-to-0:target"):
-            create_deployment(engine_run.clients["target"])  # the staged sync would create it; the quota blocks its Pod
+            create_deployment(engine_run.clients["target"])  # the staged sync would create it; the fence blocks its Pod
         batch = takewhile(lambda later: _batch_of(step) and _batch_of(later) == _batch_of(step), items[row.n :])  # they are sent together
         for sent in (step, *batch):
             states.setdefault(sent.name, engine_run.state_of(sent.ref(engine_run.context(forward))))
@@ -264,7 +267,7 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
     engine_run.journal.end_transition(forward.id, state="prepared", outcome="done")
     kinds = {row.item["step"]["kind"] for row in engine_run.journal.rows(forward.id)}
     assert kinds == {
-        "namespace", "fence", "secret", "retain", "volume", "claim", "scale", "relay-priority",
+        "namespace", "fence-policy", "fence-binding", "label-fence", "secret", "retain", "volume", "claim", "scale",
         "entrance-namespace", "entrance-authority", "entrance-secret", "entrance-service", "entrance-detour", "entrance-deployment",
         "to-service", "relay-secret", "relay", "close-to", "activate-relay", "select-only-relays", "stand-by-relay",
     }  # fmt: skip
@@ -317,8 +320,7 @@ def created_by_migrate(objects: Mapping[tuple[str, str, str], Mapping[str, Any]]
 
 def assert_each_write_is_logged_once(engine_run: EngineRun, sides: Mapping[str, Cluster], moves: list[Transition]) -> None:
     rows = [row for move in moves for row in engine_run.journal.rows(move.id)]
-    assert [row.name for row in rows if not row.attempt] == [f"undo-fence-on:target/{APP.name}"]  # it was deleted with its namespace
-    rows = [row for row in rows if row.attempt]
+    assert [row.name for row in rows if not row.attempt] == []
     for side, cluster in sides.items():
         rows_of_side = [row for row in rows if row.change is not None and row.change.ref.system == side]
         writes = logged_writes(cluster)

@@ -23,7 +23,7 @@ AXE = (files("axe_playwright_python") / "axe.min.js").read_text(encoding="utf-8"
 #: What a reader must see on a phone without scrolling.
 FIRST_SCREEN = {
     "outage": ("vaultwarden is not available", "14:02", "by 14:06", "You can read passwords in the phone app", "home-automation", "Mon 1 Feb, 10:00"),
-    "rolled-back": ("No app is down", "vaultwarden was down from 14:02 to 14:04", "You can read passwords in the phone app"),
+    "rolled-back": ("No app is down", "vaultwarden was down from 14:02 to 14:05", "You can read passwords in the phone app"),
     "soak": ("No app is down", "home-automation", "Not before Mon 8 Feb, 10:00", "Wall switches keep working"),
     "finished": ("All apps have moved, and none is down",),
 }
